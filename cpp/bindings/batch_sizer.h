@@ -18,8 +18,8 @@ class BatchSizer {
         return steps_;
     }
 
-    /// Ends a batch, and adapts the size of the next one to the time it took. Throws if Ctrl-C was
-    /// pressed meanwhile.
+    /// Ends a batch, and adapts the size of the next batch to the time that this one took. Throws
+    /// if Ctrl-C was pressed meanwhile.
     void end() {
         constexpr std::int64_t max_steps = 200'000;
         const auto took = Clock::now() - began_;
@@ -35,7 +35,9 @@ class BatchSizer {
 
  private:
     using Clock = std::chrono::steady_clock;
-    std::int64_t steps_ = 50;  // starts small, because one event of a large cluster may take 1 ms
+    // The number of steps in the next batch. It starts small, because one event of a large cluster
+    // may take 1 ms.
+    std::int64_t steps_ = 50;
     Clock::time_point began_ = Clock::now();
 };
 

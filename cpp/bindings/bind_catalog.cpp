@@ -143,7 +143,8 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
         "Warnings about options that are allowed but risky, one sentence each.");
-    m.attr("max_nodes") = max_nodes;  // the limit for protocols written in Python
+    // Python checks node ids, and the size of a cluster with a Python protocol, against this limit.
+    m.attr("max_nodes") = max_nodes;
 }
 
 }  // namespace electionlab::bindings

@@ -94,7 +94,9 @@ class BoundReport {
             read.space.between.push_back({title, step_predicate(function)});
         }
         if (in_python_ || !always.empty() || !sometimes.empty() || !between.empty()) {
-            read.search.threads = 1;  // Python code needs the GIL, so more threads would not help
+            // Use one thread, because the search calls Python code, which needs the GIL and so
+            // cannot run in parallel.
+            read.search.threads = 1;
         }
         read.search.progress = [this, progress](const check::Progress& p) {
             const py::gil_scoped_acquire acquire;
@@ -149,8 +151,9 @@ class BoundReport {
         }
         return all;
     }
-    /// Returns the states along a run, beginning with its first state. `of` selects the run: a
-    /// violation, a witness, or the prefix or cycle of a lasso.
+    /// Returns the states along a run, beginning with its first state. `of` selects the kind of
+    /// run. It is "violation", "witness" (a run that reaches a requested condition), or the
+    /// "prefix" or "cycle" of a liveness counterexample.
     [[nodiscard]] py::list states(std::size_t number, const std::string& of) {
         const auto& found = report_->result();
         const auto& lasso = report_->liveness().counterexample;
@@ -180,8 +183,8 @@ class BoundReport {
         all["states"] = list;
         return all;
     }
-    /// Returns the steps and states of a lasso's prefix, followed by `rounds` repetitions of its
-    /// cycle.
+    /// Returns the steps and states of the liveness counterexample, with its cycle repeated
+    /// `rounds` times.
     [[nodiscard]] py::tuple unrolled(int rounds) {
         const check::Path path = report_->unrolled(rounds);
         py::list list;

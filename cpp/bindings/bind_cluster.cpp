@@ -52,10 +52,11 @@ Action read_action(const Cluster& cluster, const py::dict& action) {
     return action_from_value(from_python(action, "action"), cluster.scope());
 }
 
-// Converts any Python object to a node id. The check is done here because pybind11's own errors
-// print signatures instead of the allowed values.
+// Converts a Python object to a node id, or throws if it names no node. This function does the
+// check itself, because pybind11's own error would print signatures instead of the allowed values.
 NodeId check_node(const Cluster& cluster, const py::handle& node, const char* name = "node") {
-    if (py::isinstance<py::str>(node)) {  // "leader", or the name of a service
+    if (py::isinstance<py::str>(node)) {
+        // A string is either "leader" or the name of a service.
         return find_node(cluster, Value(py::cast<std::string>(node)));
     }
     const bool whole = PyIndex_Check(node.ptr()) != 0 && !PyBool_Check(node.ptr());
@@ -188,8 +189,8 @@ void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::i
 
 namespace {
 
-// Adds a last overload that catches calls with wrong arguments and raises a readable error. Without
-// it, pybind11 would print its C++ signatures.
+// Adds a final overload of `method` that accepts any arguments and raises a readable error. Without
+// this overload, a call with wrong arguments would make pybind11 print the C++ signatures.
 template <class... Extra>
 void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* method,
                            const char* takes) {

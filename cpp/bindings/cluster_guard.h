@@ -11,9 +11,9 @@
 
 namespace electionlab {
 
-// Marks a cluster as in use for the duration of a call. Its state is inconsistent during an event,
-// so other threads and the protocol's own handlers must not access it. Observers may, because they
-// are called between two events.
+// Marks a cluster as in use for the duration of a call. The cluster's state is inconsistent during
+// an event, so other threads and the protocol's own handlers must not access it. Observer callbacks
+// may access the cluster, because they are called between two events.
 class ClusterGuard {
  public:
     explicit ClusterGuard(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
@@ -30,7 +30,8 @@ class ClusterGuard {
  private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
-        // Without the GIL, two threads may both have passed the check in `load` below.
+        // Check again under a lock that the cluster is free. Without the GIL, two threads may both
+        // have passed the same check in the type caster's `load` below.
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {
@@ -48,8 +49,8 @@ class ClusterGuard {
 
 namespace pybind11::detail {
 
-// Converts the cluster argument of every call from Python. It rejects a cluster that is in use, or
-// whose __init__ has not run or has failed, which pybind11 would accept.
+// Converts the cluster argument of every call from Python. Unlike pybind11's default conversion, it
+// rejects a cluster that is in use, or whose __init__ has not run or has failed.
 template <>
 struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster> {
     bool load(handle source, bool convert) {

@@ -25,7 +25,7 @@ struct BoundEvent {
 };
 
 /// Makes `Class.__new__(Class)` raise TypeError instead of returning an uninitialised object. Pass
-/// it to `custom_type_setup` for a class that has no constructor.
+/// this function to `custom_type_setup` when binding a class that has no constructor.
 inline void forbid_construction(PyHeapTypeObject* heap_type) {
     heap_type->ht_type.tp_new = [](PyTypeObject* type, PyObject*, PyObject*) -> PyObject* {
         PyErr_Format(PyExc_TypeError, "%s: only a cluster can create these objects", type->tp_name);

@@ -10,16 +10,19 @@ namespace {
 
 class Copier {
  public:
-    /// Returns a deep copy of `value`, or null. `owners` is the reference count that `value` has if
-    /// it occurs only once in the state.
+    /// Returns a deep copy of `value`, or null if it cannot be copied here. `owners` is the
+    /// reference count that `value` has if it occurs only once in the data being copied. A higher
+    /// count means that `value` may occur several times.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);
         }
-        if (depth > max_depth) {  // the value may contain itself
+        if (depth > max_depth) {
+            // Give up, because a value that is nested this deeply may contain itself.
             return {};
         }
-        // An object that occurs twice in a state is copied once, so that the copy shares it too.
+        // Copy an object only once even if it occurs several times, so that all its occurrences in
+        // the copy also refer to one object.
         const bool may_be_shared = depth > 0 && Py_REFCNT(value) > owners;
         if (may_be_shared) {
             if (const auto known = copies_.find(value); known != copies_.end()) {
@@ -97,7 +100,8 @@ class Copier {
         }
         py::object copied = steal(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
                                                                  : PyFrozenSet_New(own.ptr()));
-        // Traces print a set in ascending order, so its items must be sortable.
+        // Return the copy only if its items can be sorted, because traces print a set in ascending
+        // order.
         return PyList_Sort(own.ptr()) == 0 ? copied : py::object();
     }
     py::object copy_dict(PyObject* value, int depth) {

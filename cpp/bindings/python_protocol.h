@@ -49,7 +49,8 @@ struct PythonMessage {
 
 /// The protocol that a caller selected, either by its name or as a Python object.
 struct ChosenProtocol {
-    /// Set only for a protocol written in Python. Clusters and trials share ownership of it.
+    /// Owns the protocol if it is written in Python, and is null otherwise. Clusters and trials
+    /// share this ownership.
     std::shared_ptr<const AnyProtocol> in_python;
     CatalogEntry entry;
 };

@@ -20,7 +20,7 @@
 
 namespace electionlab {
 
-// A saved page cannot load protocol libraries.
+// Never finds a protocol, because a saved debugger page cannot load protocol libraries.
 const CatalogEntry* find_loaded(std::string_view) { return nullptr; }
 
 namespace {
@@ -30,7 +30,8 @@ std::string buffer;  // passes text between JavaScript and C++
 Value header;        // the header of the trace file that was opened
 std::optional<debugger::Session> session;
 
-// Replays the run that a trace file's header describes, and checks that the hash is the same.
+// Opens a trace file by replaying the run that its header describes, and starts a debugger session
+// on that run. Throws if the hash of the replay differs from the hash in the header.
 Value open_trace(const Value& request) {
     header = request["trace"];
     Reader file(header, "trace"), protocol(header["protocol"], "protocol");
@@ -127,9 +128,9 @@ EL_EXPORT(answer) const char* answer() {
 extern "C" __attribute__((import_module("page"), import_name("exponential"))) void
 write_exponential(double value, char* text);
 
-// Implements `std::to_chars` for doubles, which this library lacks. Trace hashes include its
-// output, so it follows the standard exactly: it picks the shorter of the fixed and the scientific
-// form, and the fixed form in a tie.
+// Implements `std::to_chars` for doubles, which emscripten's old standard library lacks. Trace
+// hashes depend on the output, so this function follows the C++ standard exactly. It picks the
+// shorter of the fixed and the scientific form, and the fixed form in a tie.
 std::to_chars_result std::to_chars(char* first, char*, double value) {
     char text[32] = {};
     write_exponential(std::fabs(value), text);
@@ -147,7 +148,9 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
         fixed.insert(point, ".");
     } else if (point <= 15) {
         fixed.resize(point, '0');
-    } else {  // print every digit; if `text` is too small, the scientific form is shorter anyway
+    } else {
+        // Print every digit of this large number. It does not matter if `text` truncates the
+        // digits, because the scientific form is then shorter and is chosen instead.
         std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
         fixed = text;
     }

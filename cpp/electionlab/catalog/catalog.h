@@ -35,7 +35,8 @@ class CatalogEntry {
     /// Creates a cluster at time 0.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;
-    /// Returns a factory that creates one trial runner for each thread.
+    /// Returns a factory for objects that run trials of `experiment`. Each thread calls the factory
+    /// to get its own runner.
     [[nodiscard]] RunnerFactory make_trials(const Value& options, NodeId nodes, const Value& config,
                                             Experiment experiment) const;
     /// Creates the transition rules for the model checker, which run the same handlers as a

@@ -22,7 +22,8 @@ namespace {
 
 struct LoadedProtocols {
     std::mutex lock;
-    std::deque<CatalogEntry> entries;  // a deque keeps pointers to its entries valid
+    // This is a deque so that pointers to its entries stay valid when it grows.
+    std::deque<CatalogEntry> entries;
     std::map<std::string, const CatalogEntry*, std::less<>> by_name;
     std::set<std::string> opened;  // paths of the libraries that have been opened
 } loaded_protocols;
@@ -63,8 +64,8 @@ const AnyProtocol& open_library(const std::string& path) {
     return *reinterpret_cast<const AnyProtocol* (*)()>(make)();
 }
 
-// Loads a rebuilt library through a temporary copy. For a path that it has loaded before, dlopen
-// returns the old library even if the file has changed.
+// Loads a rebuilt library through a temporary copy. The copy is needed because dlopen returns the
+// old library for a path that it has loaded before, even if the file has changed.
 const AnyProtocol& open_copy(const std::string& path, const std::string& content) {
     std::string copy = path + ".XXXXXX";
     const int file = mkstemp(copy.data());

@@ -16,7 +16,8 @@ namespace electionlab {
 /// of a built-in protocol.
 std::string load_protocol(const std::string& path);
 
-/// Finds a loaded protocol by its own name or its build's name. Returns nullptr if there is none.
+/// Finds a loaded protocol by its own name, or by the unique name that `load_protocol` returned.
+/// Returns nullptr if there is none.
 const CatalogEntry* find_loaded(std::string_view name);
 
 }  // namespace electionlab

@@ -231,8 +231,8 @@ class Runner {
     }
 
  private:
-    /// Counts `steps` against the current batch, and asks the caller for a new batch when it is
-    /// used up.
+    /// Counts `steps` of work. When the current batch of steps is used up, it calls `next_batch_`,
+    /// which lets the caller interrupt a long scenario and returns the size of the next batch.
     void count_steps(std::int64_t steps) {
         left_ -= steps;
         if (left_ <= 0) {
@@ -310,8 +310,9 @@ class Runner {
         return "";
     }
 
-    // Runs the directive `run`. It stops at a time (for_ms=, until_ms=), at a leader, agreement or
-    // violation, or when the condition given by its other entries holds.
+    // Executes the directive `run`. Depending on its arguments, the cluster runs until a given time
+    // (`for_ms`, `until_ms`), until there is a leader, agreement or a violation, or until the
+    // condition given by the other key=value arguments holds.
     std::string run_on(const Directive& d) {
         Value::Dict entries;
         for (const auto& entry : d.entries) {
@@ -364,8 +365,8 @@ class Runner {
 
     static Duration ms_of(double ms) { return duration_from_ms(Value(ms), "time"); }
 
-    // Returns the names of an action's positional arguments, in the same order as in Python. A word
-    // of the form A->B does not count as one.
+    // Returns the names of an action's positional arguments, in the same order as in the Python
+    // API. An argument of the form A->B (sender and receiver) is not counted as positional.
     static std::vector<std::string_view> positional_names(std::string_view action) {
         constexpr std::pair<std::string_view, std::string_view> second[] = {
             {"fire", "timer"},  {"set_timer", "timer"},    {"command", "command"},
@@ -507,7 +508,8 @@ class Runner {
     }
 
     const NextBatch& next_batch_;
-    std::int64_t left_ = next_batch_();  // steps left in the current batch
+    // The number of steps that may still run before `next_batch_` is called again.
+    std::int64_t left_ = next_batch_();
     std::unique_ptr<Cluster> cluster_;
     std::size_t rows_printed_ = 0;
 };

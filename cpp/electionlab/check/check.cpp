@@ -122,8 +122,8 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
     return commands;
 }
 
-// Appends the nodes that a value mentions to `found`. As in `rename_nodes`, every field of type
-// `NodeId` counts as a node.
+// Appends every node id that occurs in `value` to `found`. As in `rename_nodes`, every field of
+// type `NodeId` counts as a node id.
 void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>& found) {
     if (field.type == FieldType::record) {
         for (const FieldInfo& inner : field.fields) {
@@ -143,8 +143,8 @@ void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>&
     }
 }
 
-// Returns the nodes that a request singles out, such as the initial leader. Symmetry reduction must
-// not permute them.
+// Returns the nodes that a request singles out, such as the initial leader. These nodes are not
+// interchangeable with the others, so symmetry reduction must not permute them.
 std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description& protocol,
                                  NodeId members) {
     std::vector<NodeId> pinned{request.initial_leader};
@@ -160,8 +160,8 @@ std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description&
     return pinned;
 }
 
-// Rejects settings that cannot be combined with a reduction. A reduction is only sound if an
-// additional message in flight can never disable a step.
+// Rejects settings that cannot be combined with a state-space reduction. The reductions are sound
+// only if an additional message in flight can never disable a step.
 void check_reduction(const Request& request) {
     const auto refuse_if = [&](bool condition, const char* why) {
         if (condition && request.search.reduction != Reduction::none) {
@@ -180,8 +180,9 @@ void check_reduction(const Request& request) {
               "flight as it can; use bounds.copies instead");
 }
 
-// Converts the given clock rates to how far each actor's clock advances in one tick. Each step must
-// be a whole number of nanoseconds, and each rate one that the simulator supports.
+// Converts the given clock rates to the duration by which each actor's clock advances in one tick.
+// Throws unless each duration is a whole number of nanoseconds and each rate is one that the
+// simulator supports.
 std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors) {
     constexpr std::int64_t billion = 1'000'000'000;
     std::vector<Duration> steps(actors, tick);
@@ -432,8 +433,8 @@ void Report::run() {
     add_bounds(result_.bounds_hit);
 }
 
-// Adds the limits that do not depend on the kind of search: unexplored clock values, unexplored
-// random draws, and the bound on time.
+// Adds to `bounds_hit` the reasons for an incomplete search that every kind of search shares. These
+// are unexplored clock values, unexplored random draws, and the bound on time.
 void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
     if (rules_->reads_clock()) {
         bounds_hit.emplace_back("clock");

@@ -16,16 +16,18 @@
 
 namespace electionlab::check {
 
-/// The settings of a check. They are read from a dictionary, and the caller adds any predicates.
+/// The settings of a check. `from_value` reads them from a dictionary, and the caller then adds its
+/// own predicates.
 struct Request {
     SpaceSettings space{};
     SearchSettings search{};
     RulesRequest rules{};
 
-    /// Parses a request, or throws `InvalidArgument` with the name of the invalid entry. If the key
-    /// "invariants" is missing, it checks all invariants that the protocol declares, plus one
-    /// leader per epoch if the protocol has epochs. "commands" is a list of entries such as
-    /// {"node": 1, "command": "Propose", "fields": {...}}.
+    /// Parses a request, or throws `InvalidArgument` with the name of the invalid entry.
+    ///
+    /// If the key "invariants" is missing, the request selects all invariants that the protocol
+    /// declares, plus "one leader per epoch" if the protocol has epochs. The key "commands" holds a
+    /// list of entries such as {"node": 1, "command": "Propose", "fields": {...}}.
     static Request from_value(const Value& value, const Description& protocol, NodeId members,
                               NodeId actors);
 };
@@ -54,8 +56,8 @@ class Report {
     /// 2, ...}. `ticks` is the number of ticks before the step.
     [[nodiscard]] Value step_value(const Step& step, std::int64_t ticks) const;
     [[nodiscard]] Value path_value(const Path& path, std::int64_t ticks = 0) const;
-    /// Returns the prefix of the lasso that was found, followed by `rounds` repetitions of its
-    /// cycle.
+    /// Returns the liveness counterexample as a finite run, which consists of the steps that lead
+    /// to its cycle and `rounds` repetitions of that cycle.
     [[nodiscard]] Path unrolled(int rounds);
     [[nodiscard]] Value to_value() const;
 

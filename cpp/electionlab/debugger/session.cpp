@@ -13,13 +13,17 @@ namespace {
 
 using List = Value::List;
 
-constexpr std::int64_t max_events = 20'000;  // limit per request, so that the page stays responsive
+// One request runs at most this many events, so that the debugger's page stays responsive.
+constexpr std::int64_t max_events = 20'000;
 constexpr std::int64_t animation_events = 200;
 constexpr std::int64_t max_compared_rows = 200;
-constexpr std::int64_t key_interval = 128;  // events between two full states in a recording
+// A recording stores a full state once per this many events, and only differences in between.
+constexpr std::int64_t key_interval = 128;
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
-constexpr Duration far_future = seconds(10'000);  // must equal FAR_MS in the page's JavaScript
+// The animation ends if the next event is further away than this. The value must equal FAR_MS in
+// the page's JavaScript.
+constexpr Duration far_future = seconds(10'000);
 constexpr const char* by_hand_note =
     "Nothing happens on its own here: choose a message or a timer.";
 
@@ -70,8 +74,8 @@ Value rows_between(const Trace& trace, std::int64_t after, std::int64_t last) {
     return Value::Dict{{"rows", log_rows(trace, begin, cut)}, {"more", end - cut}};
 }
 
-// Returns the snapshots after events `first` to `last`. The first one is complete, and each later
-// one is a patch to the one before.
+// Returns a snapshot of the cluster after each event from `first` to `last`. The first snapshot is
+// complete, and each later one holds only the differences from the previous snapshot.
 List states_of(Cluster& copy, std::int64_t first, std::int64_t last) {
     List states;
     Value before;
@@ -151,7 +155,8 @@ Branch& Session::add_branch(const std::string& origin) {
     return branches_.back();
 }
 
-// Saves the events after the current one as a new branch, because changing the past discards them.
+// Saves the events after the current one as a new branch. Call it before changing the run at an
+// earlier event, because that change discards all later events.
 void Session::save_later_events(bool displaced) {
     if (!branch().in_past()) {
         return;
@@ -195,7 +200,8 @@ Value Session::answer(const Value& request) {
     for (Branch& each : branches_) {
         each.refresh();
     }
-    // the host handles "export"
+    // This error is returned if no handler matches. It lists "export" too, although the session's
+    // caller handles that request.
     std::string error = "do=" + show(request["do"]) + ": must be one of export";
     try {
         for (const auto& [name, handler] : handlers) {
@@ -244,8 +250,9 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
     return reply;
 }
 
-// Reads the request's event number. If the request also has `at_ms`, it comes from the page's
-// animation, which may be ahead of the recorded run.
+// Returns the number of the event that the page shows, which is the request's `event`. If the
+// request also has `at_ms`, the page is playing an animation that may be ahead of the recorded run,
+// so the number may exceed the last recorded event.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
     return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
@@ -270,7 +277,8 @@ void Session::run(Instant until, std::int64_t events) {
     });
 }
 
-// Moves to `event`. It seeks within the recorded run, and simulates any events beyond its end.
+// Moves the cluster to the state right after `event`. If that event lies beyond the end of the
+// recorded run, the missing events are simulated.
 void Session::go_to(std::int64_t event) {
     cluster().seek(std::min(event, branch().last()));
     run(Instant::never(), event - cluster().steps());
@@ -291,7 +299,7 @@ Value::Dict Session::seek(const Value& request) {
 }
 
 // Returns the states and trace rows that follow an event, for the page's animation. Events beyond
-// the end of the run are simulated on a copy.
+// the end of the recorded run are simulated on a copy of the cluster, so the run is unchanged.
 Value::Dict Session::animation(const Value& request) {
     const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
@@ -398,7 +406,7 @@ Value::Dict Session::act(const Value& request) {
     }
 
     go_to(event);
-    // Save the later events as a branch only if the user has seen them.
+    // Save the later events as a branch, unless the page reports that the user has not seen them.
     if (request["unseen"] != Value(true)) {
         save_later_events(true);
     }
@@ -409,8 +417,8 @@ Value::Dict Session::act(const Value& request) {
     return state(request);
 }
 
-// Undoes the actions that were applied after an event. The run continues as if they had never
-// happened.
+// Undoes the actions that were applied after the request's `event`. The run continues as if those
+// actions had never happened.
 Value::Dict Session::undo(const Value& request) {
     const std::int64_t event = number_in(request, "event", 0, branch().last());
     for (std::size_t i = branches_.size(); i-- > 0;) {
@@ -449,8 +457,8 @@ Value::Dict Session::switch_to(const Value& request) {
 
 // --- inspecting the run --------------------------------------------------------------------------
 
-// Returns the state of another branch, by default at the current simulated time, and the rows of
-// both branches since they diverged.
+// Returns the state of another branch, by default at the current simulated time. The reply also
+// holds the trace rows of both branches since they diverged.
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];

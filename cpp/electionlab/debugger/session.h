@@ -28,16 +28,19 @@ struct Host {
     std::function<void(Cluster&, const Event&)> observe = [](Cluster&, const Event&) {};
 };
 
-/// One possible history of the run.
+/// One possible history of the run. The user gets a new branch by forking the run or by changing it
+/// at an earlier event.
 struct Branch {
     std::string name;
     std::shared_ptr<Cluster> cluster;
     std::int64_t parent = -1;  ///< index of the branch that it was forked from; -1 for the first
-    std::int64_t parted = 0;   ///< the last event that it shares with its parent
-    /// If set, the branch ends at this event, although its cluster has recorded later ones. A fork
-    /// or an undo sets it, and the next new event clears it.
+    /// The number of the last event that this branch shares with its parent.
+    std::int64_t parted = 0;
+    /// If set, the branch ends at this event, although its cluster has recorded later events. A
+    /// fork or an undo sets this field, and the next new event clears it.
     std::optional<std::int64_t> end{};
-    /// True if an action replaced this branch's later events. "undo" returns to such a branch.
+    /// Whether this branch was created to save the events that an action in the past replaced.
+    /// Undoing that action switches back to this branch.
     bool displaced = false;
     std::int64_t version = 0;  ///< incremented whenever the trace rows change
     std::optional<Trace> cached{};
@@ -63,8 +66,8 @@ class Session {
     /// - `appearance`: entries that are passed on to the page in `about`.
     Session(std::shared_ptr<Cluster> cluster, const Value& options, Host host = {});
 
-    /// Carries out the request that the key `do` names. If it is invalid, the reply has the key
-    /// `error`.
+    /// Carries out the request that the key `do` names, and returns the reply. If the request is
+    /// invalid, the reply has the key `error`.
     Value answer(const Value& request);
 
     [[nodiscard]] std::int64_t current() const { return current_; }
@@ -79,9 +82,11 @@ class Session {
         std::string label;
     };
 
-    // The handlers of the requests. The comment after a handler lists the keys that it reads.
+    // Each of these functions handles one kind of request. The comment next to a function lists the
+    // keys that it reads from the request.
     Dict hello(const Value& request);
-    Dict state(const Value& request);      // key: version (the timeline is sent only if it differs)
+    // Reads the key `version`. The reply includes the timeline only if that version is outdated.
+    Dict state(const Value& request);
     Dict animation(const Value& request);  // key: event
     Dict step(const Value& request);
     Dict seek(const Value& request);     // keys: event, at_ms
@@ -94,7 +99,8 @@ class Session {
     Dict switch_to(const Value& request);  // key: branch
     Dict compare(const Value& request);    // keys: branch, event
     Dict rows(const Value& request);       // keys: first, last
-    Dict bookmark(const Value& request);   // key: label (to add one) or remove (an index)
+    // Reads the key `label` to add a bookmark, or `remove` with the index of a bookmark to delete.
+    Dict bookmark(const Value& request);
     Dict record(const Value& request);
 
     Cluster& cluster() { return *branch().cluster; }

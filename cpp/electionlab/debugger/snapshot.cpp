@@ -81,8 +81,8 @@ Value node_of(const Cluster& cluster, NodeId node) {
     return result;
 }
 
-// Returns the pending events as a dictionary. An event keeps its key from one snapshot to the next,
-// so that the patches between snapshots stay small.
+// Returns the pending events as a dictionary. An event has the same key in every snapshot, so that
+// the differences between consecutive snapshots stay small.
 Dict pending_of(const Cluster& cluster) {
     const Description& protocol = cluster.description();
     Dict pending;
@@ -158,7 +158,8 @@ Value snapshot(Cluster& cluster) {
 }
 
 Value difference(const Value& before, const Value& after) {
-    // Index the old keys, because a dictionary may hold thousands of messages in flight.
+    // Put the old keys into a map for fast lookup, because a dictionary may hold thousands of
+    // messages in flight.
     std::map<std::string_view, const Value*> old;
     for (const auto& [key, value] : *before.get_if<Dict>()) {
         old.emplace(key, &value);

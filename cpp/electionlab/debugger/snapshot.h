@@ -12,7 +12,7 @@
 
 namespace electionlab::debugger {
 
-/// The page fetches rows in chunks of this size.
+/// The debugger's page fetches trace rows in chunks of this size.
 inline constexpr std::int64_t chunk_rows = 256;
 
 /// The facts that all branches of a run share: protocol, nodes, seed, timers and commands.
@@ -21,8 +21,9 @@ Value::Dict about(const Cluster& cluster);
 /// The current state: nodes, pending events, cut links and the number of violations.
 Value snapshot(Cluster& cluster);
 
-/// Returns the patch that turns one dictionary into another. Its entry "=" sets keys, "-" removes
-/// keys, and "~" patches nested dictionaries.
+/// Returns a patch that turns the dictionary `before` into `after`. In the patch, the entry "="
+/// holds the keys to set, "-" lists the keys to remove, and "~" holds patches for nested
+/// dictionaries.
 Value difference(const Value& before, const Value& after);
 
 /// Returns the trace rows in [first, last), each with the line of text that the page's log shows.

@@ -8,7 +8,8 @@
 //     heartbeat   if (const auto timeout = watch.heard(options, number, clock)) { set_timer ... }
 //     timer       watch.suspect()
 //
-// Heartbeats are numbered. Heartbeat i is sent when the sender's clock shows i heartbeat intervals.
+// Heartbeats are numbered. Heartbeat i is sent when the sender's clock shows i times the heartbeat
+// interval.
 #pragma once
 
 #include <cstdint>
@@ -29,9 +30,12 @@ namespace electionlab {
 
 enum class DetectorKind : std::uint8_t {
     fixed,  ///< a fixed timeout since the last heartbeat arrived
-    nfd_s,  ///< deadlines relative to the send times; needs synchronised clocks
-    nfd_e,  ///< deadlines relative to the estimated arrival times
-    phi,    ///< compares the silence with the recent gaps between heartbeats
+    /// Sets each deadline relative to the heartbeat's send time, so it needs synchronised clocks.
+    nfd_s,
+    /// Sets each deadline relative to the heartbeat's estimated arrival time.
+    nfd_e,
+    /// Compares the time since the last heartbeat with the recent gaps between heartbeats.
+    phi,
 };
 
 struct DetectorOptions {
@@ -41,7 +45,8 @@ struct DetectorOptions {
     Duration freshness_shift = ms(150);
     Duration freshness_margin = ms(150);
     std::uint32_t arrival_window = 32;
-    double phi_threshold = 8;  // a suspicion level without a unit
+    // The phi accrual detector suspects a peer at this suspicion level, which has no unit.
+    double phi_threshold = 8;
     std::uint32_t phi_window = 200;
     Duration phi_min_deviation = ms(10);
     Duration phi_acceptable_pause = ms(0);
@@ -90,8 +95,9 @@ struct PeerWatch {
     NfdE nfd_e;
     PhiAccrual phi;
 
-    /// Starts to monitor a peer, which is trusted at first. Returns how long it stays trusted
-    /// without a heartbeat: one timeout, or for NFD-S and NFD-E until its next heartbeat is due.
+    /// Starts to monitor a peer, which is trusted at first. Returns how long the peer stays trusted
+    /// if no heartbeat arrives. That is one timeout, except that the detectors NFD-S and NFD-E wait
+    /// until the next heartbeat is due.
     Duration begin(const DetectorOptions& options, Instant now);
     /// Records the arrival of heartbeat `number`. Returns how much longer the peer is trusted, or
     /// nullopt if the heartbeat came too late to restore trust.

@@ -26,8 +26,9 @@ namespace electionlab {
 struct NfdS {
     std::int64_t latest = 0;
 
-    /// Returns the freshness point tau_i, from which on heartbeats numbered below i no longer
-    /// count.
+    /// Returns the deadline for heartbeat i, which the paper calls the freshness point tau_i. From
+    /// that time on, heartbeats numbered below i no longer count. `eta` is the heartbeat interval,
+    /// and `delta` is the allowed delay.
     static constexpr Instant freshness_point(std::int64_t i, Duration eta, Duration delta) {
         return Instant{} + eta * i + delta;
     }
@@ -38,8 +39,9 @@ struct NfdS {
     EL_FIELDS(NfdS, latest)
 };
 
-/// The state of NFD-E for one peer. For each of the last n heartbeats it stores the offset between
-/// the arrival time and the nominal send time i * eta.
+/// The state of the NFD-E detector for one peer. For each recent heartbeat it stores an offset,
+/// which is the arrival time minus the nominal send time (the heartbeat's number times the
+/// heartbeat interval).
 struct NfdE {
     std::int64_t latest = 0;
     std::vector<std::int64_t> offsets;  ///< ring buffer of the last n offsets, in ns
@@ -49,7 +51,8 @@ struct NfdE {
     /// until which its sender is trusted.
     Instant heard(std::int64_t number, Instant now, Duration eta, Duration alpha,
                   std::size_t window);
-    /// Returns EA_i, the expected arrival of heartbeat i, which is i * eta plus the mean offset.
+    /// Returns the expected arrival time of heartbeat i, which the paper calls EA_i. It is the
+    /// nominal send time i * `eta` plus the mean of the recorded offsets.
     [[nodiscard]] Instant expected_arrival(std::int64_t i, Duration eta) const;
 
     EL_FIELDS(NfdE, latest, offsets, oldest)

@@ -34,7 +34,8 @@ double central_tail(double z) {
 
 // Computes log(1 - p) for 0 <= p < 0.2, without losing precision for small p.
 double log_of_rest(double p) {
-    const double t = p / (2 - p);  // log((1 - t) / (1 + t)) = -2 (t + t^3/3 + t^5/5 + ...)
+    // With this t, 1 - p = (1 - t) / (1 + t), whose logarithm is -2 (t + t^3/3 + t^5/5 + ...).
+    const double t = p / (2 - p);
     double sum = 0;
     for (int k = 19; k >= 1; k -= 2) {
         sum = sum * (t * t) + 1.0 / k;
@@ -62,7 +63,9 @@ double phi_of_deviations(double z) {
 }
 
 double deviations_of_phi(double phi) {
-    double low = -37, high = 2200;  // bisection bounds; phi(2200) exceeds the maximum of 1e6
+    // The bisection starts with a range that covers every allowed threshold. At 2200 deviations,
+    // phi exceeds the largest allowed value of 1e6.
+    double low = -37, high = 2200;
     for (int step = 0; step < 60; ++step) {
         const double middle = low + (high - low) / 2;
         (phi_of_deviations(middle) < phi ? low : high) = middle;

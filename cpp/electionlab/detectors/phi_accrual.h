@@ -32,14 +32,16 @@ struct PhiAccrual {
     Instant last;                    ///< time of the last heartbeat, or of the start of monitoring
     std::vector<std::int64_t> gaps;  ///< ring buffer of the last `window` gaps, in ns
     std::size_t oldest = 0;
-    /// The threshold, converted to billionths of a standard deviation. It is 0 before `start`.
+    /// How far a silence must exceed the expected gap for phi to reach the threshold, in billionths
+    /// of a standard deviation. It is 0 until `start` is called.
     std::int64_t nano_deviations = 0;
 
     /// Starts to monitor a peer as if a heartbeat had just arrived. The window starts with two
     /// gaps, of 3/4 and 5/4 of `first_estimate`. Returns the time until which the peer is trusted.
     Instant start(Instant now, const Options& options);
     /// Records a heartbeat, and returns the time until which its sender is trusted. If the sender
-    /// was `suspected`, the gap is not added to the window.
+    /// was `suspected`, the gap since the previous heartbeat is not recorded, because an outage
+    /// would distort the statistics.
     Instant heard(Instant now, bool suspected, const Options& options);
 
     [[nodiscard]] double mean_ns() const;

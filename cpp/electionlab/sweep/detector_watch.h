@@ -1,9 +1,9 @@
 // Trials that measure a failure detector: how often it suspects a live node, and how fast it
 // detects a crash.
 //
-// The trials work with any protocol, because they only read the nodes' views. `watcher` counts as
-// trusting `watched` while it follows that node as its leader. So they measure the detector's
-// effect on the election, not its internal state.
+// The trials work with any protocol, because they only read which leader each node follows. The
+// node `watcher` counts as trusting the node `watched` while it follows `watched` as its leader.
+// The trials therefore measure the detector's effect on the election, not its internal state.
 //
 // Source of the measures: W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure
 // Detectors", IEEE Transactions on Computers 51(5), 2002, section 2.
@@ -20,12 +20,14 @@
 
 namespace electionlab {
 
-/// The settings of a trial. It warms up, counts false suspicions for a while, crashes the watched
-/// node, and measures when the watcher suspects it.
+/// The settings of a trial that measures a failure detector. After a warm-up, the trial counts
+/// false suspicions for a while. It then crashes the watched node and measures how long the watcher
+/// takes to suspect that node.
 struct DetectorWatch {
     NodeId watched = 1;
     NodeId watcher = 2;
-    Duration warm_up = seconds(5);   ///< time for the detector to adapt; not measured
+    /// The time that the detector gets to adapt before the measurement starts.
+    Duration warm_up = seconds(5);
     Duration observe = seconds(60);  ///< time in which false suspicions are counted
     /// The time from the end of the observation to the crash is drawn uniformly from this range.
     DurationRange crash_after{Duration{0}, ms(100)};
@@ -37,14 +39,14 @@ struct DetectorTable {
     std::vector<std::int64_t> mistakes;  ///< false suspicions during the observation
     std::vector<double> suspected_ms;    ///< total duration of those suspicions
     /// The time from the crash to the start of the final suspicion. It is 0 if the node was already
-    /// suspected, and NaN if it is still trusted at the horizon.
+    /// suspected, and NaN if the node is still trusted when the trial ends.
     std::vector<double> detection_ms;
 };
 
 /// Creates the cluster for a trial, at time 0.
 using ClusterMaker = std::function<std::unique_ptr<Cluster>(std::uint64_t trial)>;
 
-/// Runs the `count` trials that are numbered from `first`.
+/// Runs `count` trials, beginning with trial number `first`, and returns their results.
 DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWatch& experiment,
                              std::uint64_t seed, std::int64_t first, std::int64_t count);
 

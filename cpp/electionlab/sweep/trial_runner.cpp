@@ -14,8 +14,9 @@ namespace {
 constexpr double none = std::numeric_limits<double>::quiet_NaN();
 constexpr std::int64_t slice = 4096;  // events between two checks for cancellation
 
-// Returns the latest time at which any trial applies its first action. Without actions it returns a
-// time before 0, because a trial may then end at any event.
+// Returns the latest time at which a trial can apply its first action. Up to its first action, a
+// trial runs undisturbed. If there are no actions, the result is a time before 0, because a trial
+// may then end at any event.
 Instant latest_first_action(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
     for (const Experiment::TimedAction& moment : experiment.moments) {
@@ -64,8 +65,8 @@ std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable
     return done;
 }
 
-// Runs the simulation up to time `until`, or until `stop` holds, which sets `found`. Returns false
-// if the trials were cancelled meanwhile.
+// Runs the simulation up to the time `until`, or until the predicate `stop` holds. Sets `found` if
+// `stop` ended the run. Returns false if the trials were cancelled meanwhile.
 template <class Stop>
 bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
     for (LivelockGuard livelock(simulation_.actors());;) {
@@ -81,7 +82,9 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
         if (cancelled_->load(std::memory_order_relaxed)) {
             return false;
         }
-        if (simulation_.protocol().has().side_effects) {  // true for protocols written in Python
+        if (simulation_.protocol().has().side_effects) {
+            // Watch for a livelock only in protocols written in Python, which are the ones that
+            // declare side effects.
             livelock.count(simulation_.now(), slice);
         }
     }
@@ -153,8 +156,9 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& before = baseline_.measures;
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
-    // Returns when a stage of the failover was first reached. A new leader may fail before all
-    // nodes follow it, so the later stages may belong to a later failover.
+    // Returns when a stage of the failover (such as "elected") was first reached, in ms since the
+    // start of the measurement. It searches all failovers, because a new leader may fail before all
+    // nodes follow it, and the remaining stages then belong to a later failover.
     const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {

@@ -18,13 +18,15 @@ class TrialRunner {
     /// The caller must have called `Experiment::prepare` on `experiment`.
     TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment);
 
-    /// Runs the `count` trials numbered from `first`, and writes them to `table` from row `offset`
-    /// on. It stops early when `cancelled` is set. Returns the number of finished trials.
+    /// Runs `count` trials, beginning with trial number `first`, and writes their results to
+    /// `table` starting at row `offset`. Stops early when `cancelled` is set. Returns the number of
+    /// finished trials.
     std::int64_t run(std::int64_t first, std::int64_t count, TrialTable& table, std::int64_t offset,
                      const std::atomic<bool>& cancelled, std::atomic<std::int64_t>& finished);
 
  private:
-    /// The time and the counters at the start of the measurement. Results are relative to them.
+    /// The time and the counters at the start of the measurement. A trial's results are the
+    /// differences from these values.
     struct Baseline {
         Instant from;
         Measures measures;
@@ -43,9 +45,12 @@ class TrialRunner {
     std::shared_ptr<const Experiment> experiment_;
     SharedPrefix prefix_;
     std::uint64_t seed_;
-    // time and index of each action in this trial
+    // The actions of the current trial in order of time. Each pair holds the time of an action and
+    // its index in `Experiment::moments`.
     std::vector<std::pair<Instant, std::size_t>> due_;
-    Baseline baseline_;  // stays at its default if trials are measured from time 0
+    // The values at the start of the measurement. They stay at their defaults if trials are
+    // measured from time 0.
+    Baseline baseline_;
     const std::atomic<bool>* cancelled_ = nullptr;
 };
 

@@ -15,7 +15,8 @@
 namespace electionlab::check {
 namespace {
 
-// A transition or state that violates an invariant or satisfies a `sometimes` predicate.
+// A transition or state that the search must report, because it violates an invariant or is an
+// example of a condition that should be reachable (a `sometimes` predicate).
 struct Finding {
     StateId from = no_state;        // the parent state, or `no_state` for the initial state
     std::uint64_t fingerprint = 0;  // fingerprint of the state that was reached
@@ -23,15 +24,17 @@ struct Finding {
     std::uint64_t wanted = 0;       // one bit for each `sometimes` predicate that holds
 };
 
-// The results of expanding one chunk of the frontier. With several threads it also lists the
-// successors that may be new, in order.
+// The results of expanding one chunk (a group of consecutive states) of the search queue. If the
+// search uses several threads, the results also list the successors that may be new, in the order
+// in which they were found.
 struct ChunkResult {
     struct Candidate {
         std::uint64_t fingerprint;
         StateId parent;
         std::uint32_t at;  // offset of the encoded state in `packed`
         std::uint32_t length;
-        bool leads;  // the state has a leader
+        // Whether a node acts as leader in this state.
+        bool leads;
     };
     std::vector<Candidate> candidates[Visited::shards];
     std::vector<std::uint8_t> packed;
@@ -65,7 +68,9 @@ class BreadthFirst {
     SearchResult run() {
         try {
             explore();
-        } catch (...) {  // keep the results found so far
+        } catch (...) {
+            // Store the exception instead of propagating it, so that the caller still gets the
+            // results found so far.
             result_.failure = std::current_exception();
             result_.interrupted = true;
         }
@@ -73,15 +78,18 @@ class BreadthFirst {
     }
 
  private:
-    static constexpr std::size_t batch_size = 64;  // chunks per batch
-    static constexpr std::size_t group = 8;        // states per prefetch group
+    // The threads expand this many chunks of the queue before their results are merged.
+    static constexpr std::size_t batch_size = 64;
+    // The successors of this many states are prefetched together before they are looked up.
+    static constexpr std::size_t group = 8;
 
-    // An expanded state, with the index of its first transition and the position of its words.
+    // A state whose transitions have been listed. `first` is the index of its first transition in
+    // `ThreadData::transitions`. `at` and `length` locate the state in `ThreadData::words`.
     struct Expanded {
         StateId id;
         std::size_t first, at, length;
     };
-    // The worker and the scratch buffers of one thread.
+    // The caches and scratch buffers that belong to one search thread.
     struct ThreadData {
         Space::Worker worker;
         std::vector<Expanded> group;
@@ -101,7 +109,7 @@ class BreadthFirst {
                 shard = first = 0;
                 continue;
             }
-            // Collect the next chunks of the frontier into a batch, in order.
+            // Fill the next batch with up to `batch_size` chunks of queued states, in queue order.
             tasks_.clear();
             while (shard < Visited::shards && tasks_.size() < batch_size) {
                 if (first < frontier_[shard].chunks()) {
@@ -140,8 +148,8 @@ class BreadthFirst {
         chunk_results_.resize(std::max(chunk_results_.size(), tasks_.size()));
         thread_pool_.run(tasks_.size(),
                          [this](int thread, std::size_t task) { expand(thread, task); });
-        // One thread inserts the candidates of each shard, in the order of the frontier, so the
-        // result is the same for any number of threads.
+        // Each shard of the visited set is filled by a single thread, which inserts the new states
+        // in queue order. The result is therefore the same for any number of threads.
         if (!single_threaded_) {
             thread_pool_.run(Visited::shards, [this](int, std::size_t shard) {
                 insert_candidates(static_cast<std::uint32_t>(shard));
@@ -159,8 +167,9 @@ class BreadthFirst {
         }
     }
 
-    // Expands one chunk of the frontier. It works on groups of states, and prefetches the hash
-    // slots of all their successors before the first lookup.
+    // Computes the successors of the states in one chunk of the search queue. To avoid cache
+    // misses, it takes a few states at a time, and prefetches the hash table slots of all their
+    // successors before the first lookup.
     void expand(int thread, std::size_t task) {
         ChunkResult& f = chunk_results_[task];
         f.clear();
@@ -215,9 +224,9 @@ class BreadthFirst {
         }
     }
 
-    // Inserts a successor directly into the visited set, which is possible with a single thread. To
-    // give the same result as several threads, it reports a violating state once for each
-    // transition that reaches it in this batch.
+    // Inserts a successor directly into the visited set, which is safe only in a single-threaded
+    // search. A violating state is reported once for each transition that reaches it in this batch,
+    // because a multi-threaded search does the same and the results must be equal.
     void insert_directly(StateId from, GlobalState state, const Transition& t, ThreadData& own,
                          ChunkResult& f) {
         const auto shard = static_cast<std::uint32_t>(t.fingerprint % Visited::shards);
@@ -239,8 +248,8 @@ class BreadthFirst {
         }
     }
 
-    // Builds a successor state, and records it if it violates an invariant or satisfies a
-    // `sometimes` predicate.
+    // Builds and returns a successor state. Adds a finding to `f` if that state violates an
+    // invariant or satisfies a `sometimes` (reachability) predicate.
     GlobalState build_successor(StateId from, GlobalState state, const Transition& t,
                                 ThreadData& own, ChunkResult& f) {
         own.built.clear();
@@ -275,8 +284,9 @@ class BreadthFirst {
         }
     }
 
-    // Reports the findings of a finished level, which have shortest paths, and moves to the next
-    // level. Returns false if the search is over.
+    // Reports the violations and witnesses found at the depth that was just completed, and moves on
+    // to the next depth. The search is breadth-first, so the reported runs are shortest ones.
+    // Returns false if the search is over.
     bool next_level() {
         std::size_t found = 0;
         for (const Frontier& shard : next_) {
@@ -361,7 +371,8 @@ class BreadthFirst {
         return static_cast<std::int64_t>(sum);
     }
 
-    // Checks the bounds and reports progress after each batch.
+    // Reports progress, and tells the search to stop if a bound has been reached. It is called
+    // after each batch of states.
     void report_progress() {
         std::size_t waiting = 0;
         for (const Frontier& shard : next_) {
@@ -370,7 +381,9 @@ class BreadthFirst {
         result_.depth = static_cast<std::int64_t>(result_.levels.size()) - 1;
         if (!collector_.should_continue(static_cast<std::int64_t>(visited_.size()),
                                         static_cast<std::int64_t>(waiting), bytes())) {
-            report_findings();  // findings of an unfinished level also have shortest paths
+            // The search stops before this depth is complete. Report what it found anyway, because
+            // those runs are still shortest ones.
+            report_findings();
         }
     }
 
@@ -393,12 +406,15 @@ class BreadthFirst {
     Visited visited_;
     Frontier frontier_[Visited::shards];
     Frontier next_[Visited::shards];
-    // the current batch, as pairs of shard and chunk
+    // The chunks of queued states that are being expanded. Each pair holds the index of a shard and
+    // the index of a chunk in that shard's queue.
     std::vector<std::pair<std::size_t, std::size_t>> tasks_;
     std::vector<ChunkResult> chunk_results_;
-    std::vector<Finding> level_findings_;  // the findings of the current level
+    // The violations and witnesses found at the current depth, which have not been reported yet.
+    std::vector<Finding> level_findings_;
     const bool single_threaded_;
-    // With a single thread, the findings of the current batch by fingerprint.
+    // The violations and witnesses found in the current batch of states, keyed by the state's
+    // fingerprint. Only a single-threaded search uses this map.
     std::unordered_map<std::uint64_t, Finding> batch_findings_;
 };
 

@@ -1,5 +1,5 @@
-// The bookkeeping that all searches share. It records violations and witnesses, enforces the
-// bounds, reports progress and builds the result.
+// The bookkeeping that all searches share. It records invariant violations and witnesses (runs that
+// reach a requested condition), enforces the bounds, reports progress and builds the result.
 #pragma once
 
 #include <chrono>
@@ -17,13 +17,15 @@ class Collector {
  public:
     Collector(const Space& space, const SearchSettings& settings);
 
-    /// Whether any invariant or `sometimes` predicate must be evaluated on states, not only on
-    /// steps.
+    /// Whether the search has conditions to evaluate on each state. If false, only the steps
+    /// between states need to be checked.
     [[nodiscard]] bool checks_states() const { return checks_states_; }
-    /// Returns one bit for each `sometimes` predicate that holds in `state` and has no witness yet.
+    /// Returns one bit for each `sometimes` (reachability) predicate that holds in `state` and for
+    /// which no example run has been found yet.
     [[nodiscard]] std::uint64_t witnessed_by(GlobalState state) const;
-    /// Records a run that violates the invariants in `bits` and satisfies the `sometimes`
-    /// predicates in `wanted`. It calls `path` to build the run only if one of them is new.
+    /// Records a run that violates the invariants in the bit mask `bits` and satisfies the
+    /// `sometimes` (reachability) predicates in the bit mask `wanted`. The callback `path` builds
+    /// the run, and is called only if one of these results is new.
     void found(std::uint64_t bits, std::uint64_t wanted, const std::function<Path()>& path);
     /// Whether the search should stop because it has found a violation and `stop_at_first` is set.
     [[nodiscard]] bool stops_at_violation() const {
@@ -41,7 +43,8 @@ class Collector {
     SearchResult result;
 
  private:
-    /// Whether every `sometimes` predicate has a witness and there are no invariants to check.
+    /// Whether nothing is left to search for, because an example run has been found for every
+    /// `sometimes` (reachability) predicate and there are no invariants to check.
     [[nodiscard]] bool has_all_witnesses() const;
 
     const Space& space_;

@@ -1,5 +1,5 @@
-// The queue of states that wait to be expanded. Each is stored as its id, its length and its words,
-// all encoded as varints to save memory.
+// The queue of states that wait to be expanded. A state is stored as its id, its length and its
+// 32-bit words, all encoded as varints to save memory.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,8 @@ namespace electionlab::check {
 
 class Frontier {
  public:
-    static constexpr std::size_t chunk = 128;  ///< states per chunk
+    /// The queue is divided into chunks of this many states. A thread expands one chunk at a time.
+    static constexpr std::size_t chunk = 128;
 
     /// Appends a state that `pack` has already encoded.
     void add(StateId id, std::span<const std::uint8_t> state) {
@@ -69,7 +70,8 @@ class Frontier {
         }
         return sum;
     }
-    /// Discards a chunk whose states have been expanded.
+    /// Frees the memory of one chunk of the queue. Call it after all states in that chunk have been
+    /// expanded.
     void discard(std::size_t number) { chunks_[number] = {}; }
     void clear() {
         chunks_.clear();
@@ -86,8 +88,8 @@ class Frontier {
         return chunks_.back();
     }
 
-    // Varint encoding: 7 bits per byte, lowest bits first. The top bit means that more bytes
-    // follow.
+    // The longest varint encoding of a 32-bit word. Each byte holds 7 bits of the word, lowest bits
+    // first, and its top bit is set if more bytes follow.
     static constexpr std::size_t max_bytes = 5;
     static std::uint8_t* put(std::uint32_t word, std::uint8_t* at) {
         for (; word >= 0x80; word >>= 7) {

@@ -7,7 +7,8 @@ namespace electionlab::check {
 StateGraph state_graph(Space& space, std::size_t limit) {
     StateGraph graph;
     Space::Worker worker;
-    std::unordered_map<std::uint64_t, std::size_t> places;  // node index by fingerprint
+    // Maps the fingerprint of a state to the state's index in `graph.nodes`.
+    std::unordered_map<std::uint64_t, std::size_t> places;
     const auto add = [&](std::uint64_t fingerprint, std::vector<std::uint32_t> state,
                          std::int64_t depth) {
         places.emplace(fingerprint, graph.nodes.size());

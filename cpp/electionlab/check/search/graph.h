@@ -14,7 +14,8 @@ struct StateGraph {
         std::vector<std::uint32_t> state;
         std::int64_t depth = 0;
         std::uint64_t broken = 0;  ///< one bit for each invariant that this state violates
-        bool open = false;         ///< some of its successors are not in the graph
+        /// Whether some successors of this state were left out of the graph.
+        bool open = false;
     };
     struct Edge {
         std::size_t from = 0;

@@ -19,14 +19,17 @@ using Clock = std::chrono::steady_clock;
 using Index = std::uint32_t;
 constexpr Index no_index = ~Index{0};
 
-// Whether fairness applies to this kind of step, so that it cannot be postponed forever.
+// Whether fairness applies to this kind of step. A fair run cannot postpone such a step forever
+// while the step stays enabled.
 bool is_fair(StepKind kind) {
     return kind == StepKind::deliver || kind == StepKind::drop_at_down || kind == StepKind::fire ||
            kind == StepKind::tick || kind == StepKind::resume || kind == StepKind::heal ||
            kind == StepKind::start;
 }
 
-// Replaces the item id in a step with the message id, which does not depend on the remaining ticks.
+// Returns `step` with `what` set to the plain id of its message. When time is modelled, `what`
+// identifies a message together with its remaining delay, so the same message would otherwise look
+// different after every tick.
 Step by_message(const Space& space, Step step) {
     if (step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down ||
         step.kind == StepKind::lose || step.kind == StepKind::duplicate) {
@@ -76,16 +79,23 @@ class LassoSearch {
 
  private:
     struct Edge {
-        Index to;     // `no_index` if the step reaches the goal or a bound cuts it off
-        Step step;    // refers to a message by its message id, not its item id
-        Epoch shift;  // how much all epochs were lowered after the step
+        // The successor state, or `no_index` if the step reaches the goal or exceeds a bound.
+        Index to;
+        // The step that this edge takes. If it concerns a message, `step.what` is the plain message
+        // id, which stays the same while time passes (see `by_message`).
+        Step step;
+        // The amount that was subtracted from all epochs after the step, to make the lowest one 1.
+        Epoch shift;
     };
     struct Node {
         std::vector<std::uint32_t> state;
         std::vector<Edge> edges;
         Index parent = no_index;
-        bool cut_off = false;  // a bound stopped the search before this state was expanded
-        bool lowered = false;  // its epochs were normalised, so they are not the real ones
+        // Whether a bound stopped the search before the successors of this state were explored.
+        bool cut_off = false;
+        // Whether the stored epochs are lower than the real ones, because the search subtracted the
+        // same amount from all of them.
+        bool lowered = false;
     };
 
     [[nodiscard]] double seconds() const {
@@ -107,7 +117,8 @@ class LassoSearch {
         return number;
     }
 
-    // Lowers all epochs so that the lowest is 1, and returns by how much.
+    // Subtracts the same amount from all nonzero epochs in `state` so that the lowest becomes 1,
+    // and returns that amount.
     Epoch lower(std::vector<std::uint32_t>& state) {
         const Epoch least = shifts_ ? space_.least_epoch(state) : 0;
         if (least > 1) {
@@ -142,7 +153,7 @@ class LassoSearch {
         add(std::move(start), first, no_index, first_shift_ > 0);
         const Bounds& bounds = space_.settings().bounds;
         std::vector<Transition> transitions;
-        // Caches whether the goal holds, by the key of the state.
+        // Caches whether the goal holds in a state. The key is a hash of the state.
         std::unordered_map<std::uint64_t, bool> reached;
         for (Index at = 0; at < nodes_.size(); ++at) {
             if (at % 1024 == 0 && !should_continue(at)) {
@@ -253,8 +264,8 @@ class LassoSearch {
     }
 
     // Finds the strongly connected components with an iterative form of Tarjan's algorithm (1972),
-    // and checks each for a fair cycle. Edges that shift the epochs are used only if `shifted` is
-    // true.
+    // and checks each for a fair cycle. If `shifted` is false, it ignores the edges that raise the
+    // lowest epoch, and so finds only cycles in which the epochs do not grow.
     void find_cycle(bool shifted) {
         std::vector<Index> order(nodes_.size(), no_index), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
@@ -309,8 +320,9 @@ class LassoSearch {
     using Label = std::tuple<StepKind, NodeId, std::uint32_t>;
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
-    // Whether the fairness test must consider this step. In a cycle that raises the epochs, a
-    // message with an epoch is exempt, because it could not stay in flight while the states repeat.
+    // Whether a fair cycle must take this step if the step stays enabled. If the cycle raises the
+    // epochs (`shifted`), the arrival of a message that carries an epoch is exempt. Such a message
+    // would fall further behind in each round, so it cannot stay in flight while the states repeat.
     [[nodiscard]] bool needs_fairness(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
@@ -318,8 +330,9 @@ class LassoSearch {
                !(shifted && of_message && space_.rules().message(step.what).least_epoch != 0);
     }
 
-    // Reports a lasso if a fair run can stay in this component forever. That is so if each fair
-    // step that is enabled in all its states is also an edge within it. If `shifted` is true, the
+    // Reports a counterexample if a fair run can stay in this strongly connected component forever.
+    // Such a run exists if every step that fairness applies to, and that is enabled in all states
+    // of the component, also occurs as an edge inside the component. If `shifted` is true, the
     // component must also have an edge that raises the epochs.
     void check_component(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
@@ -357,12 +370,13 @@ class LassoSearch {
         make_cycle(component, enabled_in, shifted);
     }
 
-    // Builds and reports a cycle through the component in which each fair step is either taken or
-    // disabled at some point.
+    // Builds and reports a fair cycle through the strongly connected component. Every step that
+    // fairness applies to is either taken in the cycle or disabled in one of its states.
     void make_cycle(const std::vector<Index>& component,
                     const std::map<Label, std::size_t>& enabled_in, bool shifted) {
-        const Index first = component.front();            // the state nearest to the initial state
-        std::vector<std::pair<Index, const Edge*>> walk;  // pairs of source state and edge
+        const Index first = component.front();  // the state nearest to the initial state
+        // The cycle built so far. Each entry holds an edge and the state that the edge starts from.
+        std::vector<std::pair<Index, const Edge*>> walk;
         Index at = first;
         const auto stays = [&](const Edge& e) {
             return e.to != no_index && (e.shift == 0 || shifted) &&
@@ -372,8 +386,8 @@ class LassoSearch {
             return std::any_of(nodes_[node].edges.begin(), nodes_[node].edges.end(),
                                [&](const Edge& e) { return label(e.step) == wanted; });
         };
-        // Extends the walk by a shortest path to a state that satisfies `good_state`, or through an
-        // edge that satisfies `good_edge`. It adds nothing if the current state qualifies.
+        // Extends `walk` by a shortest path that ends in a state accepted by `good_state`, or with
+        // an edge accepted by `good_edge`. Adds nothing if `good_state` accepts the current state.
         const auto extend_walk = [&](const auto& good_state, const auto& good_edge) {
             std::map<Index, std::pair<Index, const Edge*>> from{{at, {no_index, nullptr}}};
             std::deque<Index> queue{at};
@@ -468,8 +482,8 @@ class LassoSearch {
         result_.counterexample = std::move(lasso);
     }
 
-    // Appends an edge to `path` with the real epochs, which are `raised_` higher than the stored
-    // ones.
+    // Appends the step and the target state of `edge` to `path`. The graph stores states with
+    // lowered epochs, so this function adds `raised_` to get the real epochs back.
     void append_edge(Path& path, const Edge& edge) {
         std::vector<Transition> transitions;
         space_.expand(path.states.back(), unbounded_worker_, transitions);
@@ -502,11 +516,15 @@ class LassoSearch {
     const Predicate& goal_;
     const std::function<bool(const Progress&)>& progress_;
     Clock::time_point start_;
-    std::vector<Step> cut_steps_;  // steps of the current state that a bound cut off
+    // The steps of the current state that were not explored because they exceed a bound.
+    std::vector<Step> cut_steps_;
     bool shifts_;
     std::size_t state_bytes_ = 0;
-    Epoch first_shift_ = 0;  // how much the epochs of the initial state were lowered
-    Epoch raised_ = 0;       // real minus stored epochs, while a counterexample is built
+    // The amount that was subtracted from all epochs of the initial state.
+    Epoch first_shift_ = 0;
+    // While a counterexample is built, this is the amount to add to the stored epochs to get the
+    // real ones.
+    Epoch raised_ = 0;
     Space::Worker worker_, hash_worker_, unbounded_worker_;
     std::vector<Node> nodes_;
     std::unordered_map<std::uint64_t, Index> numbers_;

@@ -21,14 +21,19 @@ namespace electionlab::check {
 
 struct Lasso {
     Path prefix;
-    Path cycle;       ///< returns to the prefix's last state; has no steps if the run ends there
+    /// The steps that repeat forever. They lead from the last state of `prefix` back to that state.
+    /// There are no steps if the run ends in that state.
+    Path cycle;
     Epoch shift = 0;  ///< how much one round of the cycle raises all epochs
 };
 
 struct LivenessResult {
-    std::int64_t states = 0;  ///< states explored in which the goal does not hold
+    /// The number of explored states in which the goal does not hold.
+    std::int64_t states = 0;
     std::int64_t transitions = 0;
-    bool exhausted = false;  ///< all such states were explored
+    /// Whether the search explored every state that can be reached without passing through the
+    /// goal.
+    bool exhausted = false;
     bool interrupted = false;
     std::vector<std::string> bounds_hit;
     std::optional<Lasso> counterexample;
@@ -36,8 +41,9 @@ struct LivenessResult {
     std::exception_ptr failure{};
 };
 
-/// Searches for a fair run from the initial state in which `goal` never holds. A step that a bound
-/// cuts off might lead to the goal, so a run that fairness forces to take one is not reported.
+/// Searches for a fair run from the initial state in which `goal` never holds. A run is not
+/// reported if fairness would force it to take a step beyond the bounds, because that unexplored
+/// step might lead to the goal.
 ///
 /// If the protocol declares its epoch fields, each state is normalised so that its lowest epoch is
 /// 1. The bound on epochs then limits their spread, and `goal` must not depend on their absolute
@@ -46,8 +52,8 @@ struct LivenessResult {
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 
-/// Returns the lasso's prefix followed by `rounds` repetitions of its cycle. Throws
-/// `std::runtime_error` if the cycle cannot be repeated.
+/// Returns a liveness counterexample as a finite run, which is `lasso.prefix` followed by `rounds`
+/// repetitions of `lasso.cycle`. Throws `std::runtime_error` if the cycle cannot be repeated.
 Path unroll(Space& space, const Lasso& lasso, int rounds);
 
 }  // namespace electionlab::check

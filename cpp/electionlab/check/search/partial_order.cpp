@@ -8,8 +8,9 @@
 namespace electionlab::check {
 namespace {
 
-// Invisible steps may produce new messages forever, so these limits stop them. That is sound,
-// because the search still tries the remaining ones as ordinary steps.
+// Limits on how many invisible steps (steps that only send messages and change no node) the
+// reduction takes at once, because such steps could produce new messages forever. Stopping early is
+// sound, because the search still tries the remaining steps in the ordinary way.
 constexpr std::size_t max_chain_length = 3;
 constexpr int max_invisible_rounds = 4;
 constexpr std::int64_t max_invisible_copies = 8;
@@ -27,7 +28,8 @@ PartialOrderReduction::PartialOrderReduction(Space& space, Space::Worker& worker
                   : std::min(space.settings().bounds.copies.value_or(1), max_invisible_copies)) {}
 
 void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<Step>* taken) {
-    // Nodes start in order, and nothing else can happen until the last one has started.
+    // Do nothing until the last node has started. Nodes start in the order of their ids, and no
+    // other step is enabled before all of them have started.
     if (settings_.reduction != Reduction::full || !space_.node(state, space_.actors()).started) {
         return;
     }
@@ -40,8 +42,8 @@ void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<
             break;
         }
     }
-    // Discard the result if a chain consumed a message that the bound on copies did not let it
-    // replace.
+    // Keep the new state only if it still has every message of the old state. A message can be
+    // missing if a step delivered it and the bound on copies had kept it from being sent again.
     if (space_.has_messages_of(state_, state)) {
         state.swap(state_);
         if (taken != nullptr) {
@@ -84,8 +86,8 @@ void PartialOrderReduction::try_step(const Step& step, Input input) {
         return;
     }
     chain_.push_back({step, entry.number});
-    // Also try to deliver the messages that this step sends. That consumes nothing, because the
-    // chain can send them again.
+    // Also try to deliver the messages that this step sends. Delivering them loses nothing, because
+    // the steps in `chain_` change no node and can therefore be repeated to send them again.
     if (!keeps_delivered_ && chain_.size() < max_chain_length) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);

@@ -15,14 +15,15 @@
 
 namespace electionlab::check {
 
-/// Takes the invisible steps of a state. It is not thread-safe, so each thread needs its own
-/// instance.
+/// Takes the invisible steps of a state, which are the steps that only send messages and change no
+/// node. This class is not thread-safe, so each thread needs its own instance.
 class PartialOrderReduction {
  public:
     PartialOrderReduction(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
-    /// Takes the invisible steps that put more messages in flight, and appends them to `taken` if
-    /// given. Every message that was in flight is still in flight afterwards.
+    /// Applies to `state` the steps that change no node but put more messages in flight. Appends
+    /// those steps to `taken` unless it is null. Every message that was in flight is still in
+    /// flight afterwards.
     void take(std::vector<std::uint32_t>& state, std::vector<Step>* taken = nullptr);
 
  private:
@@ -35,9 +36,13 @@ class PartialOrderReduction {
     Space& space_;
     Space::Worker& worker_;
     const SearchSettings& settings_;
-    const bool keeps_delivered_;     // delivered messages stay in flight
-    const std::int64_t copies_;      // it stops sending a message at this many copies
-    std::vector<Transition> chain_;  // each step delivers a message that the previous one sends
+    // Whether a delivered message stays in flight, as it does in a duplicating network.
+    const bool keeps_delivered_;
+    // The reduction stops sending a message once this many copies of it are in flight.
+    const std::int64_t copies_;
+    // The sequence of steps being tried. Each step after the first delivers a message that the
+    // previous step sends.
+    std::vector<Transition> chain_;
     std::vector<Step> taken_;
     std::vector<std::uint32_t> state_, next_, in_flight_;
 };

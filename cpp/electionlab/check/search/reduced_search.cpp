@@ -1,5 +1,6 @@
-// A breadth-first search that applies partial-order reduction (partial_order.h) and skips subsumed
-// states (subsumption.h).
+// A breadth-first search that explores fewer states. It applies partial-order reduction
+// (partial_order.h), and skips a state if an earlier state can do everything that the new one can
+// (subsumption.h).
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -35,7 +36,9 @@ class ReducedSearch {
         result_.shortest = true;
         try {
             explore();
-        } catch (...) {  // keep the results found so far
+        } catch (...) {
+            // Store the exception instead of propagating it, so that the caller still gets the
+            // results found so far.
             result_.failure = std::current_exception();
             result_.interrupted = true;
         }
@@ -51,12 +54,14 @@ class ReducedSearch {
     }
 
  private:
-    // A state's id is its index in its shard times `shard_count`, plus the shard.
+    // The visited set is split into this many shards. A state's id is `index_in_shard * shard_count
+    // + shard`.
     static constexpr std::uint32_t shard_count = 16;
     static constexpr std::size_t task_size = 64;   // states per task
     static constexpr std::size_t batch_size = 32;  // tasks per batch
 
-    // A step from a stored state. The initial state has no parent.
+    // The step that leads to a state, and the stored state in which that step is taken. For the
+    // initial state, `parent` is `no_state`.
     struct Edge {
         StateId parent = no_state;
         Step step{};
@@ -69,7 +74,8 @@ class ReducedSearch {
         Edge edge;
         std::size_t begin, length;  // position of the state in the task's `words`
     };
-    // The output of one task, which is the successors of a few states, grouped by shard.
+    // The output of one task of the thread pool. It holds the successors of a few states, grouped
+    // by the shard of the visited set that they belong to.
     struct Task {
         std::array<std::vector<Candidate>, shard_count> candidates;
         std::vector<std::uint32_t> words;
@@ -77,7 +83,8 @@ class ReducedSearch {
     };
     struct Shard {
         SubsumptionTable table;
-        std::size_t level_begin = 0;  // index of the first state of the level being filled
+        // The index in `table` of the first state at the depth that the search is currently adding.
+        std::size_t level_begin = 0;
         std::vector<Finding> findings{};
     };
     struct Thread {
@@ -131,8 +138,9 @@ class ReducedSearch {
         return found != 0;
     }
 
-    // Expands a batch of states in parallel. Each shard then inserts its candidates in the order of
-    // the batch, so the result is the same for any number of threads.
+    // Expands a batch of states in parallel. The successors are then inserted into each shard of
+    // the visited set in the order of the batch, so the result is the same for any number of
+    // threads.
     void expand_batch(std::span<const StateId> batch) {
         thread_pool_.run((batch.size() + task_size - 1) / task_size,
                          [&](int thread, std::size_t task) {
@@ -206,8 +214,8 @@ class ReducedSearch {
         findings.clear();
     }
 
-    // Rebuilds the run that ends with `edge`. Invisible steps are not stored, so they are
-    // recomputed.
+    // Rebuilds the run that ends with `edge`. The search does not store the invisible steps that
+    // partial-order reduction took, so this function recomputes them.
     Path path_to(Edge edge) {
         std::vector<Step> chosen;
         while (edge.parent != no_state) {
@@ -225,8 +233,9 @@ class ReducedSearch {
             state = follow(space_, {step}, state).states.back();
         }
         Path path = without_unneeded_steps(space_, steps, is_invisible);
-        // The run is certainly a shortest one if it needs no invisible steps, because no run has
-        // fewer steps than the level at which it was found.
+        // The run is known to be a shortest one only if it needs none of the steps that the
+        // reduction added. Its length then equals the depth at which the breadth-first search found
+        // it, and no run can be shorter than that.
         result_.shortest = result_.shortest && path.steps.size() == chosen.size();
         return path;
     }
@@ -251,7 +260,7 @@ class ReducedSearch {
     [[nodiscard]] const SubsumptionTable::Entry& entry(StateId id) const {
         return shards_[id % shard_count].table[id / shard_count];
     }
-    // Counts the stored states, including those that a later state has subsumed.
+    // Counts the stored states, including those that a later state has made redundant.
     [[nodiscard]] std::int64_t states() const {
         std::size_t sum = 0;
         for (const Shard& shard : shards_) {

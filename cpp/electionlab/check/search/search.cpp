@@ -22,8 +22,8 @@ class DepthFirst {
         std::int64_t states = -1;  // maximum number of states, or -1 for no limit
         std::optional<RandomStream> random{};
     };
-    /// A violation or a state that satisfies a `sometimes` predicate, with the steps that lead to
-    /// it.
+    /// A result to report, with the steps that lead to it. `bits` has one bit for each violated
+    /// invariant, and `wanted` has one for each `sometimes` (reachability) predicate that holds.
     struct Finding {
         std::uint64_t bits = 0, wanted = 0;
         std::vector<Step> steps;
@@ -170,8 +170,11 @@ class DepthFirst {
     Limits limits_;
     Space::Worker worker_;
     Visited visited_;
-    std::vector<std::uint32_t> depths_;  // the smallest depth of each state, by its id
-    std::vector<Frame> frames_;          // the stack; only the first `size_` frames are in use
+    // The smallest depth at which each state has been reached, indexed by the state's id.
+    std::vector<std::uint32_t> depths_;
+    // The search stack. Only the first `size_` frames are in use, and the rest are kept so that
+    // their buffers can be reused.
+    std::vector<Frame> frames_;
     std::size_t size_ = 0;
     bool is_new_ = true;
     std::uint64_t draws_ = 0;
@@ -179,7 +182,8 @@ class DepthFirst {
     bool ended_ = false, too_deep_ = false;
 };
 
-// The result of one random walk. It ends at a finding, a terminal state or the bound on depth.
+// The result of one random walk. A walk ends when it finds something to report, when no step is
+// enabled, or when it reaches the bound on depth.
 struct Walk {
     std::vector<Step> steps;
     std::uint64_t bits = 0, wanted = 0;
@@ -221,8 +225,8 @@ Walk walk(Space& space, const Collector& collector, RandomStream random, std::in
     return run;
 }
 
-// The default bound on the depth of a walk, which would never end in a protocol that repeats
-// itself.
+// The default limit on the number of steps in a random walk. Without a limit, a walk would never
+// end if the protocol always has another step to take.
 constexpr std::int64_t default_depth = 200;
 
 }  // namespace
@@ -244,7 +248,9 @@ SearchResult search_depth_first(Space& space, const SearchSettings& settings) {
                 note();
                 return collector.should_continue(search.states(), search.waiting(), search.bytes());
             });
-    } catch (...) {  // keep the results found so far
+    } catch (...) {
+        // Store the exception instead of propagating it, so that the caller still gets the results
+        // found so far.
         collector.result.failure = std::current_exception();
         collector.result.interrupted = true;
     }
@@ -306,10 +312,11 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
     return collector.finish(states);
 }
 
-// Swarm search, from Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6),
-// 2011. Many small, different searches reach further than one search of the same cost. Each member
-// tries the steps in its own random order, and each generation doubles the limits on depth and
-// states.
+// Runs a swarm of many small depth-first searches, which together reach further than one search of
+// the same cost. Each search tries the steps in its own random order. The searches run in
+// generations, and each generation doubles the limits on depth and states.
+//
+// Source: Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6), 2011.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     Collector collector(space, settings);
     ThreadPool thread_pool(settings.threads);
@@ -365,7 +372,9 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                                                        collector.result.transitions,
                                                        search.deepest(), search.waiting(),
                                                        search.bytes(), collector.seconds()})) {
-                            ends("caller");  // only thread 0, the caller's, runs the callback
+                            // The progress callback asked to stop. Only thread 0 runs that
+                            // callback, because thread 0 is the caller's own thread.
+                            ends("caller");
                         }
                         return ended_by == nullptr;
                     });
@@ -441,7 +450,7 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
         result.collisions += !by_fingerprint.try_emplace(fingerprint, number).second;
         states.push_back({&place->first, parent, step});
         result.with_leader += has_leader(space, state);
-        // 80 estimates the overhead of the two hash tables.
+        // The 80 bytes are an estimate of what a state's entries in the two hash tables cost.
         bytes += sizeof(State) + place->first.capacity() + 80;
         return true;
     };
@@ -464,7 +473,8 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
                         [&] { return path_to(0, {}); });
         std::vector<Transition> transitions;
         std::vector<std::uint32_t> next;
-        std::uint32_t level_end = 0;  // index of the last state of the current level
+        // The index of the last state at the depth that is being expanded.
+        std::uint32_t level_end = 0;
         result.levels.push_back(1);
         bool should_continue = !collector.stops_at_violation();
         for (std::uint32_t at = 0; should_continue && at < states.size(); ++at) {

@@ -1,5 +1,5 @@
-// The safety searches, which explore the orders of events up to the bounds, with their settings and
-// results.
+// Declares the searches for safety violations, with their settings and results. Each search
+// explores the possible orders of events until it reaches the bounds.
 #pragma once
 
 #include <cstdint>
@@ -35,8 +35,11 @@ enum class Order : std::uint8_t {
 /// How a breadth-first search avoids states that cannot lead to anything new.
 enum class Reduction : std::uint8_t {
     none,
-    shortest,  ///< skips subsumed states, and still finds shortest runs
-    full,      ///< also applies partial-order reduction
+    /// Skips a state if a visited state can do everything that the new one can. The reported runs
+    /// are still shortest ones.
+    shortest,
+    /// Skips the same states as `shortest`, and also applies partial-order reduction.
+    full,
 };
 
 struct SearchSettings {
@@ -44,16 +47,18 @@ struct SearchSettings {
     /// Compares whole states instead of fingerprints, so that a hash collision cannot hide a state.
     /// It requires breadth-first order.
     bool exact = false;
-    std::uint64_t seed = 0;     ///< seed for random walks and swarm searches
-    std::int64_t runs = 1000;   ///< number of walks, or of searches in a swarm
-    int threads = 1;            ///< ignored by the depth-first and exact searches
+    std::uint64_t seed = 0;    ///< seed for random walks and swarm searches
+    std::int64_t runs = 1000;  ///< number of walks, or of searches in a swarm
+    /// The number of threads. The depth-first and exact searches always use one.
+    int threads = 1;
     bool stop_at_first = true;  ///< stop at the first violation
     std::vector<Predicate> sometimes{};
     /// Called periodically. If it returns false, the search stops and returns its results so far.
     std::function<bool(const Progress&)> progress{};
     Reduction reduction = Reduction::none;
-    /// Decides which reactions the partial-order reduction treats as independent of all other
-    /// steps. Tests replace it with an unsound rule.
+    /// Decides whether a node's response to an input is independent of all other steps, so that
+    /// partial-order reduction may take it immediately. Tests replace this function with a
+    /// deliberately unsound one.
     bool (*is_invisible)(const Rules&, const Reaction&) =
         [](const Rules&, const Reaction& reaction) { return reaction.after == reaction.before; };
 };
@@ -61,8 +66,8 @@ struct SearchSettings {
 /// A run, as its steps and the states along them.
 struct Path {
     std::vector<Step> steps;
-    std::vector<std::vector<std::uint32_t>>
-        states;  ///< The state before the first step, followed by the state after each step.
+    /// The state before the first step, followed by the state after each step.
+    std::vector<std::vector<std::uint32_t>> states;
 };
 
 struct Violation {
@@ -70,34 +75,40 @@ struct Violation {
     Path path;
 };
 
-/// The run that was found to satisfy a `sometimes` predicate. `path` is absent if none was found.
+/// An example run that reaches a state in which the `sometimes` predicate called `name` holds.
+/// `path` is absent if the search found no such run.
 struct Witness {
     std::string name;
     std::optional<Path> path;
 };
 
 struct SearchResult {
-    /// The number of distinct states, including the initial one. Walks and swarms may count a state
-    /// several times.
+    /// The number of distinct states, including the initial one. Random walks and swarm searches
+    /// may count a state several times.
     std::int64_t states = 0;
-    std::int64_t transitions = 0;      ///< enabled steps, summed over these states
-    std::int64_t terminal = 0;         ///< states without an enabled step
-    std::int64_t with_leader = 0;      ///< states in which a node acts as leader
-    std::int64_t depth = 0;            ///< distance of the deepest state found
+    /// The number of enabled steps, summed over all explored states.
+    std::int64_t transitions = 0;
+    std::int64_t terminal = 0;     ///< states without an enabled step
+    std::int64_t with_leader = 0;  ///< states in which a node acts as leader
+    /// The number of steps from the initial state to the deepest state that was found.
+    std::int64_t depth = 0;
     std::vector<std::int64_t> levels;  ///< number of new states at each depth
     std::vector<Violation> violations;
     std::vector<Witness> witnesses;
     /// Names of the bounds that cut off the search, such as "epoch" or "depth".
     std::vector<std::string> bounds_hit;
-    bool exhausted = false;       ///< every state within the bounds was explored
-    bool interrupted = false;     ///< the progress callback or an exception stopped it
+    /// Whether every state within the bounds was explored.
+    bool exhausted = false;
+    /// Whether the progress callback or an exception stopped the search.
+    bool interrupted = false;
     std::int64_t peak_bytes = 0;  ///< peak memory used to store states
     double seconds = 0;
-    /// An upper bound on the probability that two of the n states have the same fingerprint. It is
-    /// n^2 / 2^65, or 0 for an exact search.
+    /// An upper bound on the probability that the search missed a state because two states have the
+    /// same fingerprint. It is n^2 / 2^65 for n states, or 0 for an exact search.
     double omission_probability = 0;
     std::int64_t collisions = 0;  ///< fingerprint collisions seen by an exact search
-    bool shortest = false;        ///< every reported run is as short as possible
+    /// Whether every reported run is known to be as short as possible.
+    bool shortest = false;
     /// The exception from a handler or predicate that ended the search, if any.
     std::exception_ptr failure{};
 };

@@ -1,8 +1,9 @@
-// The visited set of the reduced search, which can tell whether a stored state subsumes a new one.
+// The visited set of the reduced search. It can tell whether a stored state subsumes a new one,
+// which means that exploring the new state would find nothing more.
 //
-// A state subsumes another if its nodes are the same, it has all of the other's messages in flight,
-// and it has used no more of the fault budget. The nodes can then do everything from the first
-// state that they can do from the second.
+// State A subsumes state B if the nodes are in the same states in both, A has all of B's messages
+// in flight, and A has used no more of the fault budget than B. The nodes can then do everything
+// from A that they can do from B.
 #pragma once
 
 #include <algorithm>
@@ -17,12 +18,13 @@
 
 namespace electionlab::check {
 
-/// One shard of the visited set. States with the same nodes must go to the same shard, and only one
-/// thread at a time may use it.
+/// One shard of the visited set. Global states that agree on the state of every node must go to the
+/// same shard. Only one thread at a time may use a shard.
 class SubsumptionTable {
  public:
     struct Entry {
-        std::vector<std::uint32_t> state;  ///< cleared if a state of the same depth subsumes it
+        /// The stored state. It is cleared if another state at the same depth makes it redundant.
+        std::vector<std::uint32_t> state;
         std::uint32_t parent = 0;
         Step step{};  ///< the step from the parent to this state
     };
@@ -37,8 +39,9 @@ class SubsumptionTable {
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
-    /// Selects the stored states that have the same nodes as `state`, for `subsumes` and `add`.
-    /// Returns whether there are any.
+    /// Selects the stored states in which every node is in the same state as in `state`, and
+    /// returns whether there are any. The next calls of `subsumes` and `add` work on this
+    /// selection.
     bool select(GlobalState state) {
         group_ = &groups_[key(space_, state, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
@@ -51,7 +54,8 @@ class SubsumptionTable {
         return !group_->empty();
     }
 
-    /// Whether one of the selected states subsumes `state`.
+    /// Whether `state` is redundant, because one of the states that `select` chose can do
+    /// everything that `state` can.
     bool subsumes(GlobalState state) {
         return std::any_of(
             permutations_.begin(), permutations_.end(), [&](std::uint32_t permutation) {
@@ -63,8 +67,9 @@ class SubsumptionTable {
             });
     }
 
-    /// Adds a state, which replaces the selected states that it subsumes. Those with an index of at
-    /// least `level_begin` have not been expanded yet, and are cleared so that they never will be.
+    /// Adds a state, and removes the selected states that it makes redundant (see `select`). A
+    /// removed state with an index of at least `level_begin` has not been expanded yet, so its
+    /// entry is cleared to make the search skip it.
     void add(Entry entry, std::size_t level_begin) {
         Summary own;
         for (const std::uint32_t permutation : permutations_) {
@@ -92,9 +97,11 @@ class SubsumptionTable {
     }
 
  private:
-    // A digest of a state that rules out most subsumptions without reading the messages.
+    // A small digest of a state. Comparing two digests is usually enough to show that one state
+    // does not subsume the other, without reading their messages.
     struct Summary {
-        std::bitset<128> messages;  // a Bloom filter with one bit for each message
+        // A Bloom filter of the messages in flight. Each message sets one bit.
+        std::bitset<128> messages;
         BudgetUsed used;
         std::uint32_t permutation = 0;
         std::uint32_t index = 0;
@@ -134,10 +141,11 @@ class SubsumptionTable {
     const Space& space_;
     std::vector<Entry> entries_;
     std::size_t words_ = 0;
-    // the summaries of the stored states, grouped by `key`
+    // The summaries of the stored states, grouped by the hash that `key` returns.
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
     std::vector<Summary>* group_ = nullptr;  // the group that `select` chose
-    // The permutations that give the selected nodes their canonical hash.
+    // The permutations of the node ids that give the smallest hash for the state passed to
+    // `select`. That smallest hash is the canonical one.
     std::vector<std::uint32_t> permutations_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };

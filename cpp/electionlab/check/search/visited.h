@@ -1,8 +1,8 @@
 // The visited set. It stores the fingerprint of each state and the id of its parent, from which
 // counterexamples are rebuilt.
 //
-// A state takes 12 bytes in a hash table that is 53 to 80 percent full, and 4 bytes for its parent.
-// That is 19 to 27 bytes in total.
+// The set needs 19 to 27 bytes per state. A state takes 12 bytes in a hash table that is 53 to 80
+// percent full, and 4 more bytes for the id of its parent.
 #pragma once
 
 #include <algorithm>
@@ -94,7 +94,8 @@ class VisitedShard {
         return slot == newest_slot_ ? newest_id_ : ids_[slot];
     }
     [[nodiscard]] std::size_t slot(std::uint64_t fingerprint) const {
-        // Scaling works for any table size, and uses the high bits, because the low ones select the
+        // Map the fingerprint to a slot by scaling it to the table size, which need not be a power
+        // of two. Scaling uses the high bits, which matters because the low bits already select the
         // shard.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
@@ -110,7 +111,8 @@ class VisitedShard {
                     return at;
                 }
             }
-            first += slots_per_line;  // the same offset in the next cache line
+            // This cache line is full, so continue at the same offset in the next line.
+            first += slots_per_line;
             first -= first >= size_ ? size_ : 0;
         }
     }
@@ -135,15 +137,15 @@ class VisitedShard {
     std::size_t count_ = 0;
     HugePageArray<std::uint64_t> fingerprints_;  // 0 marks an empty slot
     HugePageArray<StateId> ids_;
-    // The id of the newest state. The next `add` writes it to `ids_`, when its slot has been
-    // prefetched.
+    // The slot and the id of the state that was added last. Writing this id to `ids_` is postponed
+    // until the next `add`, so that the memory can be prefetched in the meantime.
     std::size_t newest_slot_ = 0;
     StateId newest_id_ = no_state;
     std::vector<std::unique_ptr<StateId[]>> parents_;
 };
 
-/// The whole visited set. The low bits of a state's fingerprint select its shard, and are repeated
-/// in its id.
+/// The whole visited set, divided into shards. The low bits of a state's fingerprint select its
+/// shard. The low bits of the state's id hold the same shard number.
 class Visited {
  public:
     static constexpr std::uint32_t shards = 16;

@@ -15,26 +15,30 @@
 
 namespace electionlab::check {
 
-/// A budget value that allows a fault any number of times. Such faults are not counted in the
-/// state.
+/// The budget value that allows a fault any number of times. The checker does not count the
+/// occurrences of such a fault.
 inline constexpr std::uint8_t unlimited = 255;
 
 /// How often the checker may inject each fault in one run. By default it injects none.
 struct FaultBudget {
     std::uint8_t crashes = 0;
     std::uint8_t restarts = unlimited;  ///< restarts of crashed nodes
-    std::uint8_t reboots = 0;           ///< crash and restart in one step
-    std::uint8_t lost_disks = 0;        ///< restarts with an empty disk
-    std::uint8_t losses = 0;            ///< lost messages
-    std::uint8_t duplicates = 0;        ///< duplications of a message in flight
+    /// How often a node may crash and restart in a single step.
+    std::uint8_t reboots = 0;
+    std::uint8_t lost_disks = 0;  ///< restarts with an empty disk
+    std::uint8_t losses = 0;      ///< lost messages
+    std::uint8_t duplicates = 0;  ///< duplications of a message in flight
     std::uint8_t pauses = 0;
     std::uint8_t partitions = 0;
     /// The partitions that may occur, each as a list of groups. If it is empty, every split into
     /// two groups may occur.
     std::vector<std::vector<std::vector<NodeId>>> partition_family{};
-    bool one_way = false;         ///< also try cuts that block only one direction
-    bool heals = true;            ///< a partition may heal
-    bool cut_from_start = false;  ///< the run starts with the first partition of the family
+    /// Whether the checker also tries partitions that block messages in only one direction.
+    bool one_way = false;
+    /// Whether a partition may heal.
+    bool heals = true;
+    /// Whether the run starts with the first partition of `partition_family` already in place.
+    bool cut_from_start = false;
 
     static FaultBudget from_value(const Value& value, NodeId actors);
 };
@@ -46,16 +50,23 @@ enum class NetworkKind : std::uint8_t {
     duplicating,  ///< a delivered message stays in flight and may arrive again, forever
 };
 
-/// A discrete model of time. A message takes `delay`, and a timer takes its duration on a clock
-/// whose rate is within 1 +- `drift`. Durations are rounded outwards to whole ticks, so that no
-/// possible behaviour is left out.
+/// A discrete model of time. A message arrives after a time in the range `delay`. A timer runs on a
+/// clock whose rate is between 1 - `drift` and 1 + `drift`. Lower bounds are rounded down to whole
+/// ticks and upper bounds are rounded up, so that no possible behaviour is left out.
 struct Timing {
     Duration tick = ms(10);
     DurationRange delay{ms(10), ms(10)};
-    double drift = 0;  ///< affects only timers; if nonzero, clock values count as unknown
-    std::vector<Duration> step{};       ///< how far each actor's clock and timers advance per tick
-    std::optional<Duration> horizon{};  ///< the oldest age of a timestamp; see `Clocks`
-    std::optional<Duration> until{};    ///< bound on time; if set, clocks show the time since 0
+    /// The maximum relative error of a clock's rate. It widens the range of times at which each
+    /// timer may fire, and does not affect messages. If it is nonzero, the checker treats the
+    /// values of the clocks as unknown.
+    double drift = 0;
+    std::vector<Duration> step{};  ///< how far each actor's clock and timers advance per tick
+    /// The age up to which the checker keeps track of a timestamp. All older timestamps count as
+    /// equally old (see `Clocks`).
+    std::optional<Duration> horizon{};
+    /// The simulated time at which every run is cut off. If it is set, the clocks show the time
+    /// since the start of the run.
+    std::optional<Duration> until{};
 
     static Timing from_value(const Value& value, NodeId actors);
 };
@@ -72,8 +83,8 @@ struct Bounds {
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
-    /// The maximum number of elections in a run. A step counts as one if a node raises its epoch on
-    /// a timer or as a candidate.
+    /// The maximum number of elections in a run. A step counts as an election if a node raises its
+    /// epoch, and either a timer caused the step or the node is a candidate afterwards.
     std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);

@@ -63,8 +63,8 @@ class BudgetUsed {
         return with(cut, number + 1);
     }
 
-    /// Whether fewer than `limit` elections have happened. Elections share a bit field with the
-    /// commands, and each one sets a bit from the highest downwards.
+    /// Whether fewer than `limit` elections have happened. Elections are counted in the bit field
+    /// that also records the commands. Each election sets the highest bit that is still clear.
     [[nodiscard]] bool allows_election(std::int64_t limit) const { return elections() < limit; }
     [[nodiscard]] BudgetUsed after_election() const {
         const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
@@ -116,8 +116,9 @@ class BudgetUsed {
                 return {crashes, unlimited};
         }
     }
-    // Counts the elections. Once their bound is reached the count may be too high, because the next
-    // bits belong to commands.
+    // Returns the number of elections so far, which is the number of leading ones in the `commands`
+    // field. Once the bound on elections is reached, the result may be too high, because the bits
+    // that follow record commands.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }

@@ -70,7 +70,8 @@ std::uint32_t Deadlines::number(bool timer, NodeId node, std::uint32_t what, std
     const std::scoped_lock lock(mutex_);
     const auto [place, is_new] = numbers_.try_emplace({timer, node, what, min_ticks, max_ticks}, 0);
     if (is_new) {
-        // Hash the message's content, because its id depends on thread timing.
+        // Hash the message's content instead of its id, because the id depends on which thread saw
+        // the message first.
         std::uint64_t hash = timer ? 0x7469'6d65'7200'0001ULL : rules_.message(what).hash;
         hash_word(hash, timer ? std::uint64_t{node} << 32 | what : 0);
         hash_word(hash, static_cast<std::uint64_t>(min_ticks));

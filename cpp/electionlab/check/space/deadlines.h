@@ -1,6 +1,6 @@
-// Deadlines for messages in flight and armed timers, used when time is modelled. Each has a minimum
-// and a maximum number of ticks left. A tick decrements both, and cannot happen while a deadline is
-// due.
+// Tracks when messages in flight may arrive and armed timers may fire, if time is modelled. Each
+// message or timer has a minimum and a maximum number of ticks left. A tick decrements both
+// numbers. Time cannot advance while a message or timer has used up its maximum.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +16,17 @@
 
 namespace electionlab::check {
 
-/// Interns each message or timer together with its remaining ticks. Global states hold the ids of
-/// these items.
+/// Assigns an id to each item, which is a message or timer together with its remaining ticks.
+/// Global states store these ids.
 class Deadlines {
  public:
     struct Item {
         bool timer = false;
-        NodeId node = no_node;       ///< the timer's node; unused for a message
-        std::uint32_t what = 0;      ///< a message id or a timer slot
-        std::int32_t min_ticks = 0;  ///< ticks until it may happen; `max_ticks` is the upper bound
+        NodeId node = no_node;   ///< the timer's node; unused for a message
+        std::uint32_t what = 0;  ///< a message id or a timer slot
+        /// The message may arrive, or the timer may fire, after at least `min_ticks` and at most
+        /// `max_ticks` more ticks.
+        std::int32_t min_ticks = 0;
         std::int32_t max_ticks = 0;
         std::uint64_t hash = 0;
     };
@@ -33,13 +35,13 @@ class Deadlines {
     Deadlines(Rules& rules, Timing timing);
 
     [[nodiscard]] const Item& operator[](std::uint32_t item) const { return items_[item]; }
-    /// Returns the item for a message that has just been sent.
+    /// Returns the id of an `Item` that holds `message` with its whole network delay still to go.
     std::uint32_t sent(MessageId message);
-    /// Returns an item with the same remaining ticks as `item`, but for another message.
+    /// Returns the id of an `Item` that holds `message` and has the same remaining ticks as `item`.
     std::uint32_t with_message(std::uint32_t item, MessageId message);
     std::uint32_t after_tick(std::uint32_t item);
-    /// Applies a node's timer changes to a global state, whose items begin at `words[first]`. If
-    /// `all` is true, it first cancels all timers of the node.
+    /// Applies a node's timer changes to the global state in `words`, whose messages and timers
+    /// begin at index `first`. If `all` is true, all timers of the node are cancelled beforehand.
     void set_timers(const std::vector<TimerChange>& changes, NodeId node, bool all,
                     std::vector<std::uint32_t>& words, std::size_t first);
 

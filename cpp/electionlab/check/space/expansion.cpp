@@ -68,13 +68,14 @@ NodeId Expansion::first_to_start() const {
 
 // --- listing the enabled steps ---
 
-// The fast path for messages in flight, used when they can only be delivered, not lost or
-// duplicated.
+// Adds the arrival of each message in flight as a step. This is the fast path, used when the fault
+// budget allows no loss or duplication.
 void Expansion::add_deliveries() {
     for (std::size_t k = 0; k < in_flight_.size(); ++k) {
         const std::uint32_t id = in_flight_[k];
         if (k > 0 && in_flight_[k - 1] == id) {
-            continue;  // a copy of the previous message gives the same step
+            // Skip a copy of the previous message, because delivering it is the same step.
+            continue;
         }
         const NodeId to = space_.rules_.message(id).to;
         const LocalInfo& receiver = *worker_.locals[to - 1];
@@ -103,12 +104,14 @@ void Expansion::add_in_flight_steps() {
     }
 }
 
-// Returns whether `item` is a message that may arrive now. If it is a timer that may fire now, this
-// adds that step. It also forbids a tick if the item's deadline has been reached.
+// Returns whether `item` (a message in flight or an armed timer) is a message that may arrive now.
+// It has two side effects. For a timer that may fire now, it adds the step that fires the timer. If
+// the deadline of `item` has been reached, it keeps time from advancing.
 bool Expansion::is_due(std::uint32_t item) {
     const Deadlines::Item& each = (*space_.deadlines_)[item];
     const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
-    // Items for a paused node may become overdue, so they do not block a tick.
+    // A paused node handles its messages and timers late, so their deadlines do not keep time from
+    // advancing.
     const bool waits = worker_.locals[node - 1]->paused;
     time_may_pass_ = time_may_pass_ && (each.max_ticks > 0 || waits);
     if (each.timer && each.min_ticks == 0 && !waits) {
@@ -208,8 +211,8 @@ void Expansion::add_partition_steps() {
     }
 }
 
-// Evaluates the `between` predicates on the transitions from `first` on, and marks those that
-// violate one.
+// Evaluates the user's predicates on pairs of consecutive states (`between`) for the transitions
+// from `out_[first]` on. Each violated predicate sets a bit in the transition's `broken` mask.
 void Expansion::check_step_predicates(std::size_t first) {
     const std::vector<BetweenPredicate>& asked = space_.settings_.between;
     const std::size_t bit = space_.invariants_.size() - asked.size();
@@ -334,7 +337,7 @@ std::uint64_t Expansion::fingerprint_after(const Transition& transition,
     return Space::from_sum(lowest);
 }
 
-// --- messages that leave the network or never enter it; this must match successor.cpp ---
+// --- messages that a step removes or discards (the rules must match successor.cpp) ---
 
 void Expansion::drop(const Step& step, const Reaction& reaction) {
     const std::vector<MessageId>& sends = reaction.sends;
@@ -366,8 +369,9 @@ void Expansion::drop(const Step& step, const Reaction& reaction) {
     }
 }
 
-// Drops the messages to the step's node if it has crashed permanently, or if they are stale in its
-// new state.
+// Drops messages in flight to the node that takes `step`. If the node crashes permanently, all of
+// them are dropped. Otherwise only those are dropped that are stale in the node's new state
+// `after`.
 void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken) {
     for (const MessageId id : in_flight_) {
         if (is_taken && id == step.what) {
@@ -379,8 +383,9 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
     }
 }
 
-// Whether the sent message with index `send` enters the network. It does not if the bound on copies
-// is reached, or if a duplicating network already holds it.
+// Whether sending `reaction.sends[send]` adds a copy of that message to the network. No copy is
+// added if the bound on copies is reached, or if the network is a duplicating one and already holds
+// the message.
 bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_t send,
                           bool is_taken) {
     const auto& limit = space_.settings_.bounds.copies;

@@ -10,17 +10,18 @@
 
 namespace electionlab::check {
 
-/// Expands one state. Most fingerprints are computed incrementally, without building the successor,
-/// by adding and subtracting the hashes of the parts that the step changes.
+/// Lists the transitions of one state. Most successors are not built. Their fingerprints are
+/// computed incrementally, by adding and subtracting the hashes of the parts that the step changes.
 class Expansion {
  public:
-    /// `run` appends the transitions to `out`.
+    /// Prepares to expand `state`. A later call of `run` appends the transitions to `out`.
     Expansion(Space& space, GlobalState state, Space::Worker& worker, std::vector<Transition>& out);
     void run();
 
  private:
     [[nodiscard]] NodeId first_to_start() const;
-    // These functions list the steps of messages in flight, of nodes, of time and of partitions.
+    // These functions add the enabled steps: message arrivals, timers, commands, faults, clock
+    // ticks and partitions.
     void add_deliveries();
     void add_in_flight_steps();
     bool is_due(std::uint32_t item);
@@ -31,28 +32,31 @@ class Expansion {
     void add_partition_steps();
     void check_step_predicates(std::size_t first);
 
-    // Add a step that a node handles. `handle` is the fast path for plain reactions. `handle_fully`
-    // covers all others, and adds one transition for each value of a random draw.
+    // These functions add a step in which a node handles an input. `handle` is the fast path for
+    // the common case (see `Reactions::Entry::plain`). `handle_fully` covers all other cases, and
+    // adds one transition for each value of a random draw.
     EL_HOT void handle(const Step& step, Input input);
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);
     [[nodiscard]] bool are_new(const std::vector<MessageId>& sends) const;
-    // Adds a step that no node handles. `more` and `less` are the hashes of the message that it
-    // adds to or removes from the network.
+    // Adds a step that runs no handler, such as the loss of a message. `more` points to the hashes
+    // of a message that the step adds to the network, and `less` to those of a message that it
+    // removes. Either may be null.
     void add(const Step& step, const std::uint64_t* more = nullptr,
              const std::uint64_t* less = nullptr);
-    // Computes the fingerprint of the successor and appends the transition. `delta` is the change
-    // in the hash sums that the node's reaction causes.
+    // Computes the fingerprint of the successor state and appends the transition. A fingerprint
+    // comes from a sum of hashes, and `delta` is how much the node's new state and sent messages
+    // change that sum.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
                                                   const std::uint64_t* delta) const;
 
-    // Record the hashes of the messages that the step removes from the network, and of sent
-    // messages that never enter it.
+    // These functions collect the hashes to subtract from the fingerprint. They belong to messages
+    // that the step removes from the network, and to sent messages that are discarded immediately.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
     bool adds_copy(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
-    // These functions enforce the bounds and record the steps that they cut off.
+    // These functions enforce the bounds and record the steps that exceed a bound.
     bool exceeds_message_bound(std::size_t messages_then);
     void record_cut_off(const Step& step);
 
@@ -68,11 +72,16 @@ class Expansion {
     const FaultBudget& budget_;
     const BudgetUsed used_;
     const bool timed_;
-    const bool keeps_delivered_;  // delivered messages stay in flight
-    const bool is_incremental_;   // fingerprints can be computed without building the successor
-    bool all_sends_enter_;  // every sent message enters the network, up to the bound on copies
-    bool has_fast_path_;    // plain reactions can take the fast path in `handle`
-    bool may_fail_;         // a running node may crash, reboot, pause or resume
+    // Whether a delivered message stays in flight, as it does in a duplicating network.
+    const bool keeps_delivered_;
+    // Whether a successor's fingerprint can be computed without building the successor.
+    const bool is_incremental_;
+    // Whether every sent message is put in flight, unless the bound on copies is reached.
+    bool all_sends_enter_;
+    // Whether the settings and this state allow `handle` to use its fast path.
+    bool has_fast_path_;
+    // Whether any node that is up could crash, reboot, pause or resume in this state.
+    bool may_fail_;
     bool time_may_pass_;
 };
 

@@ -1,5 +1,6 @@
-// The hashes of node states and messages, which add up to a state's fingerprint. With symmetry
-// reduction, each has one hash for every permutation of the node ids.
+// Stores the hashes of node states and messages, which are summed to get a global state's
+// fingerprint. With symmetry reduction, each node state and message has one hash for every
+// permutation of the node ids.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +18,7 @@ class Hashes {
 
     /// The permutations of the node ids. The first one is the identity.
     [[nodiscard]] const std::vector<std::vector<NodeId>>& names() const { return names_; }
-    /// The number of permutations, and so of hashes for each node state or message.
+    /// The number of permutations of the node ids. Each node state or message has this many hashes.
     [[nodiscard]] std::size_t size() const { return names_.size(); }
     [[nodiscard]] const std::uint64_t* local(LocalId id) const {
         return size() == 1 ? &rules_.local(id).hash : locals_[id].data();

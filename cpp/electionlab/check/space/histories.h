@@ -1,5 +1,5 @@
-// A history records which node has led in each epoch so far. It is part of the global state if the
-// check includes one leader per epoch.
+// A history records which node has been leader in each epoch so far. The history is part of the
+// global state only when the checker verifies that each epoch has at most one leader.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,8 @@
 
 namespace electionlab::check {
 
-/// Interns the histories. Id 0 is the empty history, in which no node has led.
+/// Stores each distinct history of leaders once and gives it an id. Id 0 is the empty history, in
+/// which no node has been leader.
 class Histories {
  public:
     using Names = std::vector<std::vector<NodeId>>;
@@ -23,10 +24,12 @@ class Histories {
     explicit Histories(const Names& names);
 
     struct Claim {
-        std::uint32_t history = 0;  ///< id of the history after the claim
-        bool is_alone = true;       ///< no other node has led in this epoch
+        /// The id of the history that includes the new leader.
+        std::uint32_t history = 0;
+        /// Whether the node is the only one that has been leader in this epoch.
+        bool is_alone = true;
     };
-    /// Records in `history` that `node` becomes leader in `epoch`.
+    /// Returns the history that results from `history` when `node` becomes leader in `epoch`.
     Claim claim(std::uint32_t history, Epoch epoch, NodeId node);
     [[nodiscard]] const std::uint64_t* hashes(std::uint32_t history) const {
         return all_[history].hashes.data();

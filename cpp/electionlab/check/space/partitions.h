@@ -33,7 +33,8 @@ class Partitions {
     struct Partition {
         Groups groups;
         bool one_way = false;
-        std::vector<std::uint64_t> cut;  // for each sender, one bit per unreachable receiver
+        // One bit mask for each sender. A set bit marks a receiver that the sender cannot reach.
+        std::vector<std::uint64_t> cut;
     };
     void add(const Groups& groups, bool one_way);
 

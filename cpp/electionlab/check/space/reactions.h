@@ -1,5 +1,6 @@
-// A cache of the nodes' reactions to inputs. It also stores how each reaction changes the hash sums
-// from which fingerprints are computed.
+// A cache of reactions. A reaction is the result of running a node's handler on one input: the
+// node's next state, its messages and its timer changes. The cache also stores how each reaction
+// changes the sum of hashes from which a state's fingerprint is computed.
 #pragma once
 
 #include <cstddef>
@@ -20,39 +21,48 @@ namespace electionlab::check {
 
 class Reactions {
  public:
-    /// Selects the invariants and bounds that are evaluated for each reaction.
+    /// Selects the invariants and bounds that are evaluated on the result of each handler call.
     struct Checks {
-        /// For each node invariant of the protocol, its bit in `Known::broken`, or
-        /// `not_checked`.
+        /// Maps each node invariant of the protocol to the position of its bit in `Known::broken`.
+        /// The entry is `not_checked` if that invariant is not checked.
         std::vector<std::uint32_t> node_invariant_bits;
-        bool per_epoch = false;            ///< one leader per epoch is checked
-        std::optional<Epoch> max_epoch{};  ///< the bound on epochs
-        bool elections = false;            ///< elections are counted
+        /// Whether to check that each epoch has at most one leader.
+        bool per_epoch = false;
+        std::optional<Epoch> max_epoch{};  ///< the highest epoch that a node may reach
+        /// Whether to count elections, which is needed only if their number is bounded.
+        bool elections = false;
     };
     static constexpr std::uint32_t not_checked = ~std::uint32_t{0};
 
     struct Known {
         Reaction reaction{};
-        std::vector<std::uint64_t> delta{};  ///< change in the hash sum, for each permutation
-        std::uint64_t broken = 0;            ///< one bit for each invariant that it violates
-        bool exceeds_epoch_bound = false;    ///< it exceeds the bound on epochs
-        bool is_election = false;  ///< it starts an election; only set if elections are counted
+        /// How much this reaction changes the sum of hashes behind a state's fingerprint. There is
+        /// one entry for each permutation of the node ids.
+        std::vector<std::uint64_t> delta{};
+        /// One bit for each invariant that the reaction violates.
+        std::uint64_t broken = 0;
+        /// Whether the node's new epoch is higher than the bound on epochs.
+        bool exceeds_epoch_bound = false;
+        /// Whether the node starts an election. It is always false unless elections are counted.
+        bool is_election = false;
     };
 
-    /// The most frequently used facts about a reaction, packed into half a cache line.
+    /// The most frequently used facts about a reaction (a node's response to one input), packed
+    /// into half a cache line.
     struct alignas(32) Entry {
         std::uint64_t key = 0;
         const Known* known = nullptr;  ///< null if this slot of the table is empty
-        std::uint64_t delta =
-            /// The change in the unpermuted hash sum, including the removal of the delivered
-            /// message.
-            0;
+        /// How much the step changes the sum of hashes behind a state's fingerprint, without
+        /// permuting the node ids. It includes the removal of the delivered message.
+        std::uint64_t delta = 0;
         std::uint32_t number = 0;
-        /// True if the fast path can handle it: a delivery or timer that draws no random number,
-        /// hits no bound, elects no leader and violates no invariant.
+        /// Whether the search can use its fast path for this reaction. That requires a delivery or
+        /// timer that draws no random number, hits no bound, elects no leader and violates no
+        /// invariant.
         bool plain = false;
     };
-    /// A per-thread hash table of the reactions that this thread has looked up. It needs no lock.
+    /// A hash table of the cached handler results that one thread has looked up. Each thread has
+    /// its own table, so no lock is needed.
     class Memo {
         friend class Reactions;
         /// Returns the slot that holds `key`, or the empty slot where it would be inserted.
@@ -66,7 +76,9 @@ class Reactions {
         const Entry& add(const Entry& entry) { return entries_[slot_of(entry.key)] = entry; }
         void grow();
 
-        int shift_ = 64 - 10;  // Fibonacci hashing: the top bits of a product select the slot
+        // The table uses Fibonacci hashing. A key is multiplied by a constant and shifted right by
+        // this many bits to get its slot.
+        int shift_ = 64 - 10;
         std::vector<Entry> entries_ = std::vector<Entry>(1024);
         std::size_t count_ = 0;
     };

@@ -12,7 +12,8 @@
 namespace electionlab::check {
 namespace {
 
-// Gives every actor without a clock rate the default, which is one tick of its clock per tick.
+// Returns `settings` with a clock rate for every actor. An actor that had none gets a clock that
+// runs at the rate of real time.
 SpaceSettings complete(SpaceSettings settings, NodeId actors) {
     if (settings.timing) {
         settings.timing->step.resize(actors, settings.timing->tick);
@@ -44,8 +45,9 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// Appends the names of the checked invariants to `names`, in the order of their bits: node
-// invariants, one leader per epoch, state invariants, and last the `between` predicates.
+// Appends the names of the checked invariants to `names`, in the order of their bits in a violation
+// mask. The invariants of single nodes come first, then "one leader per epoch", then the invariants
+// of global states, and last the predicates on steps (`between`).
 Reactions::Checks Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                          std::vector<std::string>& names) {
     Reactions::Checks checks;
@@ -185,8 +187,9 @@ bool Space::gains_nothing(GlobalState state, const Transition& transition) const
     return r.after == r.before && std::all_of(r.sends.begin(), r.sends.end(), is_redundant);
 }
 
-// Sorts the items by the hash of their content, because ids depend on thread timing. With FIFO
-// links it sorts by link instead, and keeps the order of sending.
+// Sorts the messages and timers from `state[begin]` on, so that equal states have equal words. They
+// are sorted by the hash of their content, because their ids depend on thread timing. With FIFO
+// links, messages are sorted by link instead, and stay in the order of sending within a link.
 void Space::sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const {
     const auto first = state.begin() + static_cast<std::ptrdiff_t>(begin);
     if (settings_.network != NetworkKind::fifo) {
@@ -313,8 +316,10 @@ std::uint64_t Space::broken(GlobalState state) const {
     return broken;
 }
 
-// Checks for every reaction seen so far that a stale message has no effect before it, and is still
-// stale after it. By induction, a stale message then never has an effect.
+// Verifies that the messages that the protocol declares stale can really be ignored. For every
+// change of a node's state seen so far, a message that is stale in the old state must have no
+// effect in that state, and must still be stale in the new state. By induction, a stale message
+// then never has an effect.
 std::string Space::wrongly_stale() {
     for (std::uint32_t i = 0; i < reactions_.size(); ++i) {
         const LocalId before = reactions_[i].before;

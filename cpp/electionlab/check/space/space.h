@@ -54,27 +54,35 @@ struct SpaceSettings {
     NetworkKind network = NetworkKind::multiset;
     FaultBudget budget{};
     Bounds bounds{};
-    std::optional<Timing> timing{};  ///< if absent, events may happen in any order
+    /// The model of time. If it is absent, events may happen in any order.
+    std::optional<Timing> timing{};
     bool symmetry = false;
     /// Removes messages that can no longer have an effect. This gives fewer global states, but the
     /// same reachable node states.
     bool drop_stale = false;
-    bool per_epoch = false;  ///< check one leader per epoch; states then include the history
-    bool at_a_time = false;  ///< check that there is at most one leader at a time
-    /// Bit masks that select the protocol's node invariants and properties to check.
+    /// Whether to check that each epoch has at most one leader. States then also record which node
+    /// led each epoch.
+    bool per_epoch = false;
+    /// Whether to check that at most one node acts as leader at any time.
+    bool at_a_time = false;
+    /// Bit masks that select which of the protocol's conditions are checked. Node invariants
+    /// concern a single node, and properties concern the whole cluster.
     std::uint64_t node_invariants = 0;
     std::uint64_t properties = 0;
     std::vector<Predicate> always{};
     std::vector<BetweenPredicate> between{};
-    std::vector<GivenCommand> commands{};  ///< each may be given at most once
-    std::vector<NodeId> pinned{};          ///< nodes that symmetry reduction must not permute
+    /// The client commands that may occur in a run. Each one is given at most once.
+    std::vector<GivenCommand> commands{};
+    std::vector<NodeId> pinned{};  ///< nodes that symmetry reduction must not permute
 };
 
 /// An enabled step, with the fingerprint of the state that it leads to.
 struct Transition {
     Step step{};
-    std::uint32_t reaction = 0;  ///< index of the reaction, if a node handles the step
-    bool is_election = false;    ///< it counts towards `Bounds::elections`
+    /// If a node handles the step, this is the index of the handler's cached result in `Reactions`.
+    std::uint32_t reaction = 0;
+    /// Whether the step counts as an election for `Bounds::elections`.
+    bool is_election = false;
     std::uint64_t fingerprint = 0;
     std::uint64_t broken = 0;  ///< one bit for each invariant that the step itself violates
 };
@@ -97,11 +105,13 @@ class Space {
      public:
         CutOff cut_off;
         bool ignores_epoch_bound = false;
-        bool needs_fingerprints = true;  ///< if false, transitions may lack their fingerprints
-        /// Builds every successor state and computes its fingerprint from scratch. Tests use this
-        /// to verify the incremental fingerprints.
+        /// Whether transitions need fingerprints. If false, computing them may be skipped.
+        bool needs_fingerprints = true;
+        /// Whether to build every successor state and compute its fingerprint from scratch. Tests
+        /// set this flag to verify the incremental fingerprints.
         bool disables_fast_paths = false;
-        /// If set, it receives the steps of nodes and of time that a bound has cut off.
+        /// If not null, this list receives the handler steps and clock ticks that were not explored
+        /// because they exceed a bound.
         std::vector<Step>* cut_steps = nullptr;
 
      private:
@@ -121,19 +131,19 @@ class Space {
     [[nodiscard]] std::uint64_t fingerprint(GlobalState state, Worker& worker) const;
     /// Appends all enabled transitions of `state` to `out`, in a fixed order.
     void expand(GlobalState state, Worker& worker, std::vector<Transition>& out);
-    /// Appends the words of the successor state to `out`.
+    /// Builds the state that `transition` leads to, and appends its 32-bit words to `out`.
     void build(GlobalState state, const Transition& transition, std::vector<std::uint32_t>& out);
     /// Whether every message in flight in `fewer` is also in flight in `more`, at least as many
     /// times. It requires an unordered network without timing.
     [[nodiscard]] bool has_messages_of(GlobalState more, GlobalState fewer) const;
-    /// True only if the step changes no node and no link, and adds no new message to the network.
-    /// It requires an unordered network without timing.
+    /// Whether the step is certain to lead to nothing new, because it changes no node and no link
+    /// and adds no new message to the network. It requires an unordered network without timing.
     [[nodiscard]] bool gains_nothing(GlobalState state, const Transition& transition) const;
     /// Returns the lowest nonzero epoch in any node or message, or 0 if there is none.
     [[nodiscard]] Epoch least_epoch(GlobalState state) const;
     /// Adds `by` to every nonzero epoch in the state.
     void raise(std::vector<std::uint32_t>& state, Epoch by);
-    /// Whether the step would have the same effect if all epochs were shifted up.
+    /// Whether the step would have the same effect if all epochs were increased by the same amount.
     [[nodiscard]] bool shifts(const Transition& t) const {
         return !is_handled(t.step) || reactions_[t.reaction].shifts;
     }
@@ -141,8 +151,9 @@ class Space {
     [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.
     [[nodiscard]] std::uint64_t broken(GlobalState state) const;
-    /// Like `broken`, for the successor of a state that was already checked. If no node has changed
-    /// and there are no user predicates, it skips the check and returns 0.
+    /// Returns one bit for each invariant that `state` violates, given that its predecessor
+    /// `before` has been checked. If no node has changed and there are no user predicates, nothing
+    /// new can be violated, so the result is 0 without a check.
     [[nodiscard]] std::uint64_t broken_since(GlobalState before, GlobalState state) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, state.begin());
@@ -154,7 +165,8 @@ class Space {
     [[nodiscard]] const SpaceSettings& settings() const { return settings_; }
     [[nodiscard]] Rules& rules() const { return rules_; }
     [[nodiscard]] NodeId actors() const { return actors_; }
-    /// The messages in flight. If time is modelled, it also includes the armed timers.
+    /// Returns the ids of the messages in flight. If time is modelled, the result also includes the
+    /// armed timers. The checker calls such a message or timer an item.
     [[nodiscard]] std::span<const std::uint32_t> items(GlobalState state) const {
         return state.subspan(head_);
     }
@@ -167,8 +179,8 @@ class Space {
     [[nodiscard]] const LocalInfo& node(GlobalState state, NodeId node) const {
         return rules_.local(state[node - 1]);
     }
-    /// Verifies the protocol's `is_stale` on the node states seen so far. Returns a description of
-    /// the first error, or an empty string.
+    /// Verifies that the messages that the protocol's `is_stale` declares stale have no effect in
+    /// any node state seen so far. Returns a description of the first error, or an empty string.
     [[nodiscard]] std::string wrongly_stale();
     [[nodiscard]] const Partitions& partitions() const { return partitions_; }
     /// Formats the current partition as "1 2 | 3". It is empty if no link is cut.
@@ -215,16 +227,19 @@ class Space {
         const LocalInfo& local = rules_.local(id);
         return local.started && !local.up;
     }
-    /// Whether a message enters the network when `node`, now in state `after`, sends it. It does
-    /// not if it is stale, its link is cut, or its receiver is permanently down.
+    /// Whether `message` is put in flight when `node` sends it and moves to the state `after`. The
+    /// message is discarded instead if it is stale, its link is cut, or its receiver is permanently
+    /// down.
     [[nodiscard]] bool enters_network(MessageId message, NodeId node, LocalId after,
                                       GlobalState state, BudgetUsed used) const;
-    /// Whether `item` is a message to `node` that is stale in the node state `local`.
+    /// Whether `item` (a message or timer) is a message to `node` that can never have an effect
+    /// once that node is in the state `local`.
     [[nodiscard]] bool is_stale(std::uint32_t item, NodeId node, LocalId local) const {
         return is_message(item) && rules_.message(message_of(item)).to == node &&
                rules_.is_stale(local, message_of(item));
     }
-    /// Whether another copy of `item` would exceed the bound on copies.
+    /// Whether another copy of the message `item` would exceed the bound on identical messages in
+    /// flight.
     [[nodiscard]] bool exceeds_copy_bound(GlobalState in_flight, std::uint32_t item) const;
     void sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const;
 
@@ -234,8 +249,8 @@ class Space {
         return hash == 0 ? 1 : hash;
     }
     void sum_up(GlobalState state, std::vector<std::uint64_t>& sums) const;
-    /// Sets `sums` to `base` plus the hashes of the node states and the history, for each
-    /// permutation.
+    /// Sets each entry of `sums` to `base` plus the hashes of all node states and of the history of
+    /// leaders. There is one entry for each permutation of the node ids.
     void sum_up_nodes(GlobalState state, std::uint64_t base,
                       std::vector<std::uint64_t>& sums) const;
 
@@ -244,10 +259,14 @@ class Space {
     NodeId actors_;
     std::size_t head_;
     bool crashes_are_permanent_;
-    bool starts_by_step_ = false;  // starting is a step, because it involves a random draw
+    // Whether the start of each node is a separate step. That is needed if starting involves a
+    // random draw.
+    bool starts_by_step_ = false;
     std::atomic<bool> hit_time_bound_{false};
     std::vector<std::string> invariants_;
-    std::size_t per_epoch_bit_ = 0;  // follows the bits of the node invariants
+    // The position of the bit for "one leader per epoch" in a mask of violated invariants. It comes
+    // right after the bits of the node invariants.
+    std::size_t per_epoch_bit_ = 0;
     Partitions partitions_;
     Hashes hashes_;
     Histories histories_;

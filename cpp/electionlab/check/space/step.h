@@ -24,8 +24,9 @@ enum class StepKind : std::uint8_t {
     partition,
     heal,
     command,
-    tick,   ///< time advances by one tick
-    start,  ///< a node starts; only a step if starting involves a random draw
+    tick,  ///< time advances by one tick
+    /// A node starts. This is a separate step only if starting involves a random draw.
+    start,
 };
 
 using electionlab::enum_name;
@@ -41,7 +42,8 @@ struct Step {
     StepKind kind = StepKind::deliver;
     NodeId node = no_node;   ///< the node that the step affects
     std::uint32_t what = 0;  ///< id of the message, timer slot, partition or command
-    std::uint32_t draw = 0;  ///< the value of its random draw plus 1, or 0 if there is none
+    /// The outcome of the step's random draw plus 1, or 0 if the step draws no random number.
+    std::uint32_t draw = 0;
 
     friend bool operator==(const Step&, const Step&) = default;
 };

@@ -11,7 +11,8 @@ namespace electionlab::check {
 
 class Successor {
  public:
-    /// `make` appends the words of the new state to `out`.
+    /// Prepares to apply `transition` to the state `before`. A later call of `make` appends the
+    /// words of the new state to `out`.
     Successor(Space& space, GlobalState before, const Transition& transition,
               std::vector<std::uint32_t>& out);
     void make();
@@ -21,8 +22,8 @@ class Successor {
 
     void react(const Reaction& reaction);
     void tick();
-    // The position of the new state's first item. Items are messages in flight and, with timing,
-    // armed timers.
+    // Returns the position in `out_` at which the new state's items begin. Items are the messages
+    // in flight and, if time is modelled, the armed timers.
     [[nodiscard]] Iterator first_item() {
         return out_.begin() + static_cast<std::ptrdiff_t>(begin_ + space_.head_);
     }
@@ -39,7 +40,8 @@ class Successor {
     const Step& step_;
     std::vector<std::uint32_t>& out_;
     const std::size_t begin_;
-    bool keeps_order_;  // items are inserted in order, so no final sort is needed
+    // Whether each new message is inserted at its sorted position, so that no final sort is needed.
+    bool keeps_order_;
 };
 
 }  // namespace electionlab::check

@@ -28,7 +28,9 @@ HugePageArray<T> make_huge_page_array(std::size_t size) {
     const auto alignment = std::align_val_t{bytes < page ? line : page};
     void* const array = ::operator new(bytes, alignment);
 #if defined(__linux__)
-    if (bytes >= page) {  // only whole pages, because a partly used huge page wastes memory
+    if (bytes >= page) {
+        // Request huge pages only for the pages that the array fills completely, because a partly
+        // used huge page wastes memory.
         madvise(array, bytes / page * page, MADV_HUGEPAGE);
     }
 #endif

@@ -56,12 +56,14 @@ class StableArray {
         std::uint32_t block;
         std::uint32_t offset;
     };
-    // size of block 0; each later block is twice as large
+    // The number of entries in the first block. Each later block is twice as large as the one
+    // before.
     static constexpr std::uint32_t first = 256;
 
     EL_HOT static Place place_of(std::uint32_t id) {
         const std::uint32_t n = id + first;
-        // The `| first` tells the compiler that the argument is not 0.
+        // The `| first` does not change the bit width. It only shows the compiler that the argument
+        // is not 0.
         const auto top = static_cast<std::uint32_t>(std::bit_width(n | first)) - 1;
         return {top - 8, n - (1U << top)};
     }

@@ -52,7 +52,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
         t.ns = std::max<std::int64_t>(0, t.ns);
         const bool ages = t.ns > 0 && !is_never(t);
         if (!ages && i < owners.size()) {
-            owners[i] = otherwise;  // a timestamp that no longer ages needs no owner
+            // Reset the owner (the node whose clock the timestamp came from), because it is
+            // irrelevant for a timestamp that no longer ages.
+            owners[i] = otherwise;
         }
         any_ages = any_ages || ages;
     }
@@ -62,7 +64,8 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
 // --- detecting handlers that depend on the clock's value ---
 
 void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
-    // If clocks are not modelled or their rates are unknown, a handler must not read them at all.
+    // If clocks are not modelled or their rates are unknown, a handler's result must not depend on
+    // the clock at all. Test this by rerunning the handler at a much later time.
     const bool known =
         instance_.clocks && (instance_.clocks->exact || instance_.clocks->since_start);
     if (invocation.is_handled() && !reads_clock_ && !known) {
@@ -74,10 +77,14 @@ void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
     }
 }
 
-// Reruns the handler with all clocks and timestamps shifted forward, and then with the clamped
-// timestamps moved further back. It also records which node's clock each timestamp belongs to.
+// Tests that the handler depends only on the age of its timestamps, and sets `reads_clock_`
+// otherwise. It reruns the handler with all clocks and timestamps shifted forward, and then with
+// the timestamps that were clamped to 0 moved further into the past. It also records which node's
+// clock each timestamp belongs to.
 void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) {
-    if (rates_differ_) {  // default owners, in case the reruns cannot identify them
+    if (rates_differ_) {
+        // Assume at first that each timestamp comes from this node's own clock. The reruns below
+        // correct this where they can identify the clock.
         first.after.owners.assign(instance_.instants(first.after).size(), invocation.node.node);
         for (InFlightMessage& m : first.sends) {
             m.owners.assign(instance_.instants(m).size(), m.from);
@@ -96,9 +103,11 @@ void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) 
     }
 }
 
-// Returns how far a node's clock is shifted for a rerun.
+// Returns the nanoseconds that are added to the clock of `node` when a handler is rerun at a later
+// time.
 std::int64_t ClockModel::shift_of(NodeId node, std::int64_t by) const {
-    // The shifts are chosen so that none equals the difference of two others.
+    // If the clock rates differ, each node gets its own shift, so that the shift of a timestamp
+    // shows which clock it came from. No shift equals the difference of two other shifts.
     return rates_differ_ ? by + by / 10'000 * node * node : by;
 }
 
@@ -118,8 +127,9 @@ Outcome ClockModel::run_shifted(Invocation invocation, std::int64_t by) {
     return handlers_.run(invocation, Duration{shift_of(node.node, by)});
 }
 
-// Whether the rerun equals the first run, except that each timestamp has shifted together with some
-// node's clock. Timestamps that are clamped or "never" need not shift.
+// Whether the rerun with shifted clocks (`again`) equals the first run, except that each timestamp
+// has moved as far as some node's clock. A timestamp that was clamped to 0 or means "never" may
+// also stay unchanged.
 bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t by) const {
     bool same = first.sends.size() == again.sends.size() &&
                 have_shifted(instance_.instants(first.after), instance_.instants(again.after),
@@ -133,8 +143,8 @@ bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t 
     return same && handlers_.same(first, again);
 }
 
-// Whether each timestamp has shifted by the offset of some node's clock. It records that node in
-// `owners`, and undoes the shift in `again`.
+// Whether each timestamp in `again` differs from the one in `first` by the shift of some node's
+// clock. Records that node in `owners`, and undoes the shift in `again`.
 bool ClockModel::have_shifted(const Instants& first, const Instants& again,
                               std::vector<NodeId>& owners, std::int64_t by) const {
     bool same = first.size() == again.size();
@@ -152,8 +162,9 @@ bool ClockModel::have_shifted(const Instants& first, const Instants& again,
     return same;
 }
 
-// Reruns the handler with each clamped timestamp moved further back by a different amount. `way`
-// selects one of three patterns.
+// Reruns the handler after moving each timestamp that was clamped to 0 further into the past, each
+// by a different amount. `way` selects the amounts: 0 is a few nanoseconds, 1 is large and
+// increasing, and 2 is large and decreasing.
 Outcome ClockModel::run_older(Invocation invocation, int way, std::int64_t oldest) {
     std::int64_t i = 0;
     const auto back = [&](const Instants& instants) {

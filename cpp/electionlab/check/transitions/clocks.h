@@ -15,23 +15,25 @@ class ClockModel {
  public:
     ClockModel(const ProtocolInstance& instance, Handlers& handlers);
 
-    /// Whether a timestamp stands for "never". It allows for offsets that were added to
-    /// `Instant::never()`.
+    /// Whether a timestamp stands for "never". Any very large value counts, because a protocol may
+    /// have added an offset to `Instant::never()`.
     static bool is_never(Instant t) { return t.ns >= Instant::never().ns / 2; }
 
-    /// Applies one tick to a node's state, which makes each of its timestamps one clock step older.
+    /// Lets one tick pass for a node. Each timestamp in its state becomes older by the time that
+    /// the clock advances in a tick.
     void age(LocalState& node) const;
     void age(InFlightMessage& message) const {
         age(instance_.instants(message), message.owners, message.from);
     }
-    /// Clamps timestamps that are older than the horizon to 0, so that equivalent states compare
-    /// equal. Returns whether a tick would still change the state.
+    /// Sets every timestamp that is older than the maximum tracked age (the horizon, see `Clocks`)
+    /// to 0, so that equivalent states compare equal. Returns whether a tick would still change the
+    /// state.
     bool clamp(LocalState& node) const;
     bool clamp(InFlightMessage& message) const;
 
-    /// Reruns the handler at other clock values, and sets `reads_clock` if it behaves differently.
-    /// If clock rates differ, it also records which node's clock each timestamp in `first` belongs
-    /// to.
+    /// Reruns the handler at other clock values, and sets `reads_clock` if the result differs from
+    /// the first outcome, `first`. If clock rates differ, it also records which node's clock each
+    /// timestamp in `first` belongs to.
     void check_handler(const Invocation& invocation, Outcome& first);
     /// Whether any handler has behaved differently at another clock value.
     [[nodiscard]] bool reads_clock() const { return reads_clock_; }
@@ -59,8 +61,10 @@ class ClockModel {
 
     const ProtocolInstance& instance_;
     Handlers& handlers_;
-    Outcome again_;                 // result of a rerun; a member so that its buffers are reused
-    bool ages_timestamps_ = false;  // ticks age the timestamps instead of advancing the clocks
+    // The outcome of rerunning a handler. It is a member so that its buffers are reused.
+    Outcome again_;
+    // Whether a tick moves the stored timestamps back instead of advancing the clocks.
+    bool ages_timestamps_ = false;
     bool rates_differ_ = false;
     bool reads_clock_ = false;
 };

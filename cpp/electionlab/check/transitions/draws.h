@@ -21,16 +21,17 @@ constexpr std::uint64_t unmix64(std::uint64_t z) {
 }
 static_assert(unmix64(mix64(0x0123'4567'89ab'cdefULL)) == 0x0123'4567'89ab'cdefULL);
 
-/// Divides the range of random words into `choices` equal parts, and returns a stream whose word
-/// number `index` falls into part `choice`.
+/// Returns a random stream that is constructed to give a chosen outcome. If the range of 64-bit
+/// values is divided into `choices` equal parts, the stream's value at position `index` falls into
+/// part number `choice`.
 constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
                                    std::uint32_t choices) {
     const std::uint64_t part = ~std::uint64_t{0} / choices;
     return {unmix64(part * choice + part / 2) - (index + 1) * golden_gamma};
 }
 
-/// One random draw in a run. The node's word number `index` fell into part `choice` of `choices`
-/// equal parts of the range.
+/// One random draw by a node. The range of 64-bit values is divided into `choices` equal parts, and
+/// the value at position `index` of the node's random stream fell into part number `choice`.
 struct Draw {
     NodeId node = no_node;
     std::uint32_t life = 0;  ///< how often the node had crashed before the draw

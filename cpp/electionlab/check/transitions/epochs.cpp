@@ -40,8 +40,9 @@ bool Epochs::shifts_by(Epoch by, Invocation invocation, Outcome expected) {
     return handlers_.same(expected, again);
 }
 
-// Whether any epoch in the input is 0. A zero is not shifted, so a handler that increments it may
-// legitimately give a different result.
+// Whether any epoch in the node's state or the message is 0. Raising the epochs leaves a 0
+// unchanged, so a correct handler that increments this epoch may give a different result in the
+// rerun.
 bool Epochs::has_zero_epoch(const Invocation& invocation) const {
     const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
         return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });

@@ -98,7 +98,7 @@ void Handlers::crash(LocalState& node) const {
     node.up = node.paused = false;
 }
 
-// Applies a handler's effects in the same order as the simulator: it checks the node
+// Applies a handler's effects in the same order as the simulator does. It first checks the node
 // invariants, then persists the disk, sets the timers and collects the messages.
 void Handlers::finish(const View& before, Outcome& outcome) {
     LocalState& node = outcome.after;
@@ -166,7 +166,7 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
                       same_timer);
 }
 
-// --- random draws: the stream in the handler's context yields the value that the checker chose ---
+// --- random draws, whose outcomes the checker chooses ---
 
 RandomStream Handlers::stream(const LocalState& node, std::uint32_t choice) const {
     return choices_ > 0 ? stream_with(draws_made(node), choice, choices_)
@@ -184,7 +184,9 @@ bool Handlers::has_unexplored_draws(Invocation invocation, const Outcome& first)
     if (choices_ > 0) {
         return first.draws > 1;
     }
-    invocation.input.choice = ~invocation.input.choice;  // rerun with a different random stream
+    // Rerun the handler with a different random stream, to see whether its result depends on the
+    // stream.
+    invocation.input.choice = ~invocation.input.choice;
     return first.draws > 1 || !same(first, run(invocation));
 }
 

@@ -1,5 +1,5 @@
-// Runs a protocol's handlers for the checker. They work on a copy of the node's state, so the same
-// call can be repeated.
+// Runs a protocol's handlers for the checker. Each handler works on a copy of the node's state, so
+// the same call can be repeated.
 #pragma once
 
 #include <cstdint>

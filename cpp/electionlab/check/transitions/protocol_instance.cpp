@@ -21,8 +21,9 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
     return actors;
 }
 
-// Returns the horizon, which is the constant value of the clocks. By default it is derived from the
-// longest duration in the options, because that limits how old a timestamp can be and still matter.
+// Returns the horizon, which is the maximum age of a timestamp that the checker tracks, and also
+// the constant value that all clocks show. By default it is derived from the longest duration in
+// the options, because that duration limits how old a timestamp can be and still matter.
 Duration horizon_of(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {

@@ -24,8 +24,10 @@ struct LocalState {
     bool up = false;
     bool paused = false;
     bool started = false;
-    std::uint32_t ticks = 0;  ///< ticks so far; only used with `Clocks::since_start`
-    /// If clock rates differ, the node whose clock each timestamp belongs to.
+    /// The number of ticks since the start. It stays 0 unless `Clocks::since_start` is set.
+    std::uint32_t ticks = 0;
+    /// For each timestamp in this state, the node whose clock produced it. The list is empty if all
+    /// clocks run at the same rate.
     std::vector<NodeId> owners{};
 
     friend bool operator==(const LocalState&, const LocalState&) = default;
@@ -61,9 +63,9 @@ class ProtocolInstance {
     const NodeId actors;
     const NodeId initial_leader;
     const std::optional<Clocks> clocks;
-    const Duration
-        /// The constant value of every clock. It is unused with `Clocks::since_start`.
-        clock_value;
+    /// The constant value that every clock shows, because the checker ages the timestamps
+    /// instead of advancing the clocks. It is unused if `Clocks::since_start` is set.
+    const Duration clock_value;
     const TimerLayout timers;
 
     [[nodiscard]] const Description& description() const { return protocol.describe(); }
@@ -72,7 +74,8 @@ class ProtocolInstance {
         return own == own_options.end() ? options.get() : own->second.all.get();
     }
 
-    // Pointers to the parts of a node's state. Write through them only on a copy of the state.
+    // These functions return pointers to the parts of a node's state. Stored states are shared, so
+    // write through these pointers only if `n` is a copy.
     [[nodiscard]] void* disk(const LocalState& n) const { return type().disk(cell(n)); }
     [[nodiscard]] void* memory(const LocalState& n) const { return type().memory(cell(n)); }
     [[nodiscard]] void* published(const LocalState& n) const { return type().published(cell(n)); }
@@ -105,7 +108,8 @@ class ProtocolInstance {
         return clocks && clocks->since_start ? Instant{} + clocks->step[node.node - 1] * node.ticks
                                              : Instant{} + clock_value;
     }
-    /// Returns the node's role, leader and epoch. The role also shows if it is down or paused.
+    /// Returns the node's role, leader and epoch. A crashed node has the role `down`, and a paused
+    /// node has the role `paused`.
     [[nodiscard]] View view(const LocalState& node) const;
 
  private:

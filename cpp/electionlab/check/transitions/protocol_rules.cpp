@@ -1,5 +1,5 @@
-// Implements `Rules` with the classes for handlers, clocks, epochs and symmetry in this folder, and
-// interns the node states and messages that they produce.
+// Implements the `Rules` interface by combining this folder's classes for handlers, clocks, epochs
+// and symmetry. Each distinct node state and message is stored once and identified by an id.
 #include "electionlab/check/transitions/protocol_rules.h"
 
 #include <array>
@@ -215,8 +215,9 @@ class ProtocolRules final : public Rules {
     }
 
  private:
-    // Evaluates the properties with arrays on the stack that hold up to `capacity` nodes. It copies
-    // the views, which are small, and only points to the states.
+    // Returns one bit for each cluster-wide property that the node states `locals` violate. To
+    // avoid allocating memory, it uses arrays on the stack that hold up to `capacity` nodes. The
+    // nodes' views are copied because they are small, but their states are passed as pointers.
     template <std::size_t capacity>
     std::uint64_t broken_properties_up_to(std::span<const LocalId> locals) const {
         std::array<const void*, capacity> states;
@@ -296,7 +297,8 @@ class ProtocolRules final : public Rules {
     bool has_unexplored_draws_ = false;
     std::string nondeterminism_;
 
-    std::mutex mutex_;  // guards the members below, and serialises the handler calls
+    // Guards the members below, and ensures that only one handler runs at a time.
+    std::mutex mutex_;
     Invocation invocation_;
     Outcome outcome_;
     Interner<LocalState> nodes_;

@@ -8,7 +8,8 @@
 
 namespace electionlab::check {
 
-/// The caller must have validated `options` and the commands in `request`.
+/// Creates the checker's transition rules for a cluster of `members` nodes that run `protocol`. The
+/// caller must have validated `options` and the commands in `request`.
 std::unique_ptr<Rules> make_protocol_rules(const AnyProtocol& protocol,
                                            std::shared_ptr<const void> options, NodeId members,
                                            RulesRequest request);

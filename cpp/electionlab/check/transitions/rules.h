@@ -23,7 +23,8 @@
 
 namespace electionlab::check {
 
-/// The ids of an interned node state, and of an interned message with its sender and receiver.
+/// A `LocalId` identifies a distinct state of one node. A `MessageId` identifies a distinct
+/// message, including its sender and receiver.
 using LocalId = std::uint32_t;
 using MessageId = std::uint32_t;
 
@@ -46,18 +47,23 @@ enum class InputKind : std::uint8_t {
 struct Input {
     InputKind kind = InputKind::start;
     std::uint32_t what = 0;
-    std::uint32_t choice = 0;  ///< selects the random draw; see `Reaction::choices`
+    /// Which outcome the handler's random draw has, from 0 to `Reaction::choices` - 1.
+    std::uint32_t choice = 0;
 };
 
 /// The facts about a node state that the searches need, packed into one cache line.
 struct alignas(64) LocalInfo {
     NodeId node = no_node;
-    View view;  ///< role, leader and epoch; the role may be down or paused
+    /// The node's role, leader and epoch. The role also shows whether the node is down or paused.
+    View view;
     bool up = false;
     bool paused = false;
-    bool started = false;     ///< it has started at least once
-    bool ages = false;        ///< a tick changes this state
-    std::uint32_t ticks = 0;  ///< ticks so far; only used with `Clocks::since_start`
+    /// Whether the node has started at least once.
+    bool started = false;
+    /// Whether a clock tick changes this state, for example by making a timestamp older.
+    bool ages = false;
+    /// The number of ticks since the start. It stays 0 unless `Clocks::since_start` is set.
+    std::uint32_t ticks = 0;
     Epoch least_epoch = 0;    ///< the lowest nonzero epoch in the state, or 0
     std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
     std::uint64_t hash = 0;   ///< hash of the whole state, including the node's id
@@ -74,7 +80,8 @@ struct MessageInfo {
 
 /// A command that a client may give once, at any point in the run.
 struct GivenCommand {
-    NodeId node = no_node;  ///< `no_node` stands for any node that acts as leader
+    /// The node that receives the command. `no_node` stands for any node that acts as leader.
+    NodeId node = no_node;
     std::string name{};
     Value fields{};
 };
@@ -90,11 +97,16 @@ struct GivenCommand {
 /// timestamps shifted forward, and again with the timestamps at 0 moved further back. If the result
 /// differs, `Rules::reads_clock` becomes true.
 struct Clocks {
-    std::vector<Duration> step{};       ///< how far each actor's clock advances per tick
-    Duration longest_delay{};           ///< longest message delay, measured on the fastest clock
-    std::optional<Duration> horizon{};  ///< by default derived from the protocol's options
-    bool since_start = false;  ///< clocks show the real time since the start, not the horizon
-    bool exact = true;         ///< false if clock rates are unknown, so handlers must not read them
+    std::vector<Duration> step{};  ///< how far each actor's clock advances per tick
+    Duration longest_delay{};      ///< longest message delay, measured on the fastest clock
+    /// The constant value that all clocks show, which is also the maximum age of a timestamp. By
+    /// default it is derived from the protocol's options.
+    std::optional<Duration> horizon{};
+    /// If true, the clocks advance and show the time since the start, instead of a constant value.
+    bool since_start = false;
+    /// Whether the clock rates are known exactly. If they are not, a handler's result must not
+    /// depend on the value of its clock.
+    bool exact = true;
 };
 
 /// The settings that the transition rules depend on, besides the protocol's options and the
@@ -102,14 +114,19 @@ struct Clocks {
 struct RulesRequest {
     NodeId initial_leader = no_node;
     std::vector<GivenCommand> commands{};
-    bool twice =
-        false;  ///< Run each handler twice on the same input, to check that it is deterministic.
-    bool shifts = false;             ///< compute `Reaction::shifts` for each reaction
-    std::optional<Clocks> clocks{};  ///< if absent, all clocks stay at 0
-    Value options{};                 ///< options for individual nodes; see `ClusterOptions::read`
+    /// Whether to run each handler twice on the same input, to check that it is deterministic.
+    bool twice = false;
+    /// Whether to test if each handler behaves the same with higher epochs. The result is stored in
+    /// `Reaction::shifts`.
+    bool shifts = false;
+    /// The model of the nodes' clocks. If it is absent, all clocks stay at 0.
+    std::optional<Clocks> clocks{};
+    /// Options that differ between nodes, in the form that `ClusterOptions::read` accepts.
+    Value options{};
 };
 
-/// A timer that a handler set (`armed`) or cancelled.
+/// A change that a handler made to a timer. `armed` is true if the timer was set, and false if it
+/// was cancelled.
 struct TimerChange {
     std::uint32_t slot = 0;
     bool armed = false;
@@ -122,10 +139,16 @@ struct Reaction {
     LocalId after = 0;
     std::vector<MessageId> sends{};
     std::vector<TimerChange> timers{};
-    std::uint64_t broken = 0;   ///< one bit for each node invariant that it violates
-    bool claims = false;        ///< the node becomes leader, or stays leader with a new epoch
-    bool shifts = false;        ///< the reaction is the same if all epochs are shifted up equally
-    std::uint32_t choices = 1;  ///< number of equally likely outcomes of its random draw
+    /// One bit for each node invariant that this reaction violates.
+    std::uint64_t broken = 0;
+    /// Whether the node becomes leader, or stays leader with a new epoch.
+    bool claims = false;
+    /// Whether the node would react in the same way if all epochs were increased by the same
+    /// amount.
+    bool shifts = false;
+    /// The number of equally likely outcomes of the handler's random draw, or 1 if there is no draw
+    /// to explore.
+    std::uint32_t choices = 1;
 };
 
 /// The transition rules of one protocol with fixed options and cluster size. All methods are
@@ -155,25 +178,28 @@ class Rules {
     /// Returns one bit for each of the protocol's cluster-wide properties that is violated.
     /// `locals` holds the states of all actors.
     virtual std::uint64_t broken_properties(std::span<const LocalId> locals) = 0;
-    /// Whether the protocol declares the message stale, which means that it can never again change
-    /// its receiver or make it send. The search may then drop it (see `SpaceSettings::drop_stale`).
+    /// Whether the protocol declares the message stale. A stale message can never again change the
+    /// receiver's state or make the receiver send anything, so the search may drop it (see
+    /// `SpaceSettings::drop_stale`).
     [[nodiscard]] virtual bool is_stale(LocalId receiver, MessageId message) const = 0;
     [[nodiscard]] virtual bool knows_stale() const = 0;
     /// Whether the nodes differ only in their ids, which allows symmetry reduction. The initial
     /// leader and the nodes that commands mention are never permuted (`SpaceSettings::pinned`).
     [[nodiscard]] virtual bool symmetric() const = 0;
-    /// Return the hash that a node state or message would have if each node i had the id names[i -
-    /// 1].
+    /// Return the hash that a node state or message would have after renaming the nodes. Node i is
+    /// renamed to `names[i - 1]`.
     virtual std::uint64_t permuted_local_hash(LocalId local, std::span<const NodeId> names) = 0;
     virtual std::uint64_t permuted_message_hash(MessageId message,
                                                 std::span<const NodeId> names) = 0;
-    /// Convert a node state or message to a dictionary for display. Timestamps are relative to the
-    /// current time. With `Clocks::since_start`, those in messages stay absolute.
+    /// Convert a node state or message to a dictionary for display. Timestamps are shown relative
+    /// to the current time, except that timestamps in messages stay absolute if
+    /// `Clocks::since_start` is set.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
-    /// Converts a message to a dictionary with the timestamps that it has in a simulated cluster
-    /// after `ticks` ticks, if the clocks start at `clock_value()`. The key "long_ago" is set if a
-    /// timestamp was clamped, so that its true value may be earlier.
+    /// Converts a message to a dictionary for replay in a simulation. Its timestamps get the values
+    /// that they would have after `ticks` ticks in a cluster whose clocks start at `clock_value()`.
+    /// The key "long_ago" is set if a timestamp was too old to be tracked, in which case its true
+    /// value may be earlier.
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
     [[nodiscard]] virtual Duration clock_value() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;

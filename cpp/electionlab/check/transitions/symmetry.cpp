@@ -25,8 +25,8 @@ LocalState permuted(const ProtocolInstance& instance, LocalState node,
     }
     instance.protocol.rename(Part::memory, instance.memory(node), names);
     rename(node.owners, names);
-    // The armed timers are not a field of the protocol, so the slots of per-peer timers are
-    // permuted here.
+    // Rename the peers in the armed per-peer timers too. The protocol's `rename` does not cover the
+    // timers, because they are not among its fields.
     std::uint64_t armed = 0;
     for (std::size_t slot = 0; slot < instance.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {
