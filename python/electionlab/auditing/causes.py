@@ -1,8 +1,8 @@
 """Determines why a leader lost its leadership.
 
 Each rule names a cause only if the logs rule out the others. The old leader's own log decides most
-cases, because a dead, a frozen and an unreachable leader look alike to its followers. `network` has
-the rules for a leader that was running.
+cases, because a dead, a frozen and an unreachable leader look alike to its followers. The module
+`network` has the rules for a leader that was still running.
 """
 
 from __future__ import annotations
@@ -47,7 +47,11 @@ def judge(case: Incident) -> Verdict:
 
 
 def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
-    """Checks that the logs are complete enough for a verdict that relies on absent lines."""
+    """Whether the logs are complete enough to support the verdict.
+
+    The causes "isolated" and "oneway" are inferred from the absence of lines, so they need complete
+    logs.
+    """
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
     # If the others elected a leader without the old one, they were healthy, so the logs of the two
@@ -82,7 +86,9 @@ def _transfer(case: Incident) -> LogEvent | None:
         events = case.record.all("transfer handover", case.since, case.elected + case.slack)
         recent = min(case.left, case.elected) - case.timeout - case.slack
         return next((e for e in events if case.term in (0, e.term) and e.at > recent), None)
-    if case.form is HASHICORP:  # only a leadership transfer starts an election without a timeout
+    # In hashicorp/raft, only a leadership transfer starts an election without a timeout, so look
+    # for a candidate that had not timed out.
+    if case.form is HASHICORP:
         for candidate in case.record.all(
             "candidate", case.since - 60 * bool(case.term), case.elected
         ):
@@ -110,8 +116,8 @@ def _handed_over(case: Incident) -> Verdict | None:
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     if case.form is HASHICORP and not case.exited("follower"):
-        # A timeout whose log line is missing looks like a transfer, but after a timeout the old
-        # leader would be unreachable.
+        # A timeout whose log line is missing looks like a transfer. But after a timeout the old
+        # leader would be unreachable, so require a line that shows that it was reached.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
         if not (case.old and answers) or case.suspicions:
             return None
@@ -171,7 +177,9 @@ def _process_ended(case: Incident) -> Verdict | None:
         and closed[0].at > case.elected - case.timeout / 2
         and not restart
     ):
-        return None  # The election came too soon for a timeout, so the leader may have handed over.
+        # The election came too soon to have followed a timeout. The leader may have handed over its
+        # leadership, so do not conclude that it was killed.
+        return None
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
@@ -228,7 +236,10 @@ def _log_missing(case: Incident) -> Verdict | None:
 
 
 def _clocks_unaligned(case: Incident) -> Verdict | None:
-    """Returns "unknown" if the clocks are not aligned, as the later rules compare their times."""
+    """Returns the verdict "unknown" if the members' clocks could not be aligned.
+
+    The rules after this one compare times from different logs, so they would be unreliable.
+    """
     if case.clock_error < case.timeout:
         return None
     text = (
@@ -240,7 +251,7 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
-    """Looks for a stall that the leader reported afterwards, and decides between disk and pause.
+    """Finds a stall that the leader logged afterwards, and decides if it was the disk or a pause.
 
     etcd blames the disk for every stall, so its report alone does not decide.
 
@@ -262,7 +273,9 @@ def _reported_stall(case: Incident) -> Verdict | None:
     if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
         unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
     if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
-        return None  # etcd does not report syncs that take less than a second
+        # etcd does not log disk syncs that take less than a second, so a stall this short could be
+        # either the disk or a pause.
+        return None
     length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
         what = "A disk sync" if sync else "The loop that writes to disk"
@@ -276,7 +289,7 @@ def _reported_stall(case: Incident) -> Verdict | None:
 
 
 def _stopped_ticking(case: Incident) -> Verdict | None:
-    """Detects a blocked disk write in etcd from a tick counter that stands still.
+    """Detects a blocked disk write in etcd by noticing that the leader's tick counter stopped.
 
     etcd does not report a blocked write, but the write stops the loop that also counts the ticks.
     """
@@ -303,17 +316,21 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
-        # The leader logs how long each follower has been silent, unless that is over three leases.
+        # The leader logs how long each follower has been silent, but omits the duration if it
+        # exceeds three leases. A long or missing duration therefore means that the leader noticed
+        # the silence late.
         logs = (case.own, case.record.unattributed)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
-            return None  # the leader's log may begin just after those lines
+            # The leader's log may begin just after its reports of silent followers, so the absence
+            # of those reports proves nothing.
+            return None
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
     elif case.form is HASHICORP and not late and case.new != case.old:
-        # This test needs no common clock. A paused leader reported no silent follower, and the new
-        # leader could not reach it.
+        # The leader counts as paused if it reported no silent follower although the new leader
+        # could not reach it. This test works even if the clocks are not aligned.
         missed = case.own.first("silence", case.since, case.left)
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
@@ -324,14 +341,15 @@ def _missed_deadline(case: Incident) -> Verdict | None:
         and not late
         and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
-        # A running leader's reads would have timed out at the same time as its followers' reads.
+        # A running leader's socket reads would have timed out together with its followers' reads.
+        # If only the followers' reads timed out, the leader was paused.
         late = all("timed out" in suspicion.detail for suspicion in case.suspicions.values())
         late = (
             late and bool(case.suspicions) and woke.kind != "resigns" and "timed" not in woke.detail
         )
     elif case.form is ETCD and not case.knows_timeout():
         late = late and not case.exited("no_quorum")
-    # A frozen process does not close its connections.
+    # A frozen process does not close its connections, so closed connections rule out a pause.
     if not late or (case.form is ZOOKEEPER and case.closed()):
         return None
     text = (
@@ -344,7 +362,10 @@ def _missed_deadline(case: Incident) -> Verdict | None:
 
 
 def _waits(case: Incident, timeout: LogEvent) -> list[float]:
-    """Upper limits for the timeout of a hashicorp/raft member, which does not log it."""
+    """Returns upper bounds in seconds for a hashicorp/raft member's election timeout.
+
+    The member does not log its timeout, so the bounds are the times that it actually waited.
+    """
     log = case.record.log(timeout.member)
     start = log.last("start", before=timeout.at)
     after = max(start.at if start else 0.0, timeout.at - 60)
@@ -356,7 +377,7 @@ def _waits(case: Incident, timeout: LogEvent) -> list[float]:
 
 
 def _timeout_too_short(case: Incident) -> Verdict | None:
-    """Looks for a follower whose timeout leaves no room for the leader's heartbeat interval."""
+    """Detects a follower whose election timeout is too short for the heartbeat interval."""
     if case.exited("no_quorum resigns") or (case.form is ETCD and not case.knows_timeout()):
         return None
     record, beat = case.record, case.settings.heartbeat
@@ -370,7 +391,9 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
             wait = min([wait, *_waits(case, timeout)])
             link = case.own.all("reached silence link", case.since, case.left, member)
             if timeout.peer == case.old and link and link[-1].kind == "reached":
-                limit = 0.6 * case.timeout  # the leader never reported this follower as silent
+                # The leader never reported this follower as silent, so heartbeats were arriving.
+                # Any timeout well below the cluster's usual one then counts as too short.
+                limit = 0.6 * case.timeout
         if wait <= limit:
             text = (
                 f"{record.called(member)} times out within {seconds(wait)}, which is too short "
@@ -404,7 +427,9 @@ def _deposed(case: Incident) -> Verdict | None:
         and case.form is HASHICORP
         and not case.own.all("silence", case.since, exit.at, member)
     ):
-        return None  # a running leader would have reported that follower as silent
+        # A running leader would have reported this follower as silent. It did not, so the leader
+        # cannot be assumed to have been healthy.
+        return None
     if not away and case.suspicions.get(member) and network.unevenly_late(case, member):
         text = (
             f"{record.called(member)} timed out and deposed {case.name}, but it is not known "
@@ -423,7 +448,9 @@ def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -
     """Whether the logs rule out that the member's election timeout is too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
-        return False  # the leader may have the default heartbeat interval of 100 ms
+        # The leader may use the default heartbeat interval of 100 ms, for which this timeout would
+        # be too short.
+        return False
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False
     return bool(rounds and case.covered(member)) or (case.form is ETCD and case.has_all_logs())

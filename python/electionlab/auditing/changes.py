@@ -1,4 +1,4 @@
-"""The parts of an audit's result: its changes, their evidence, and the members."""
+"""The data classes in an audit's result: leader changes, log lines as evidence, and members."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ class Evidence:
     """A log line on which a conclusion rests. Control characters in it are escaped.
 
     Attributes:
-        at: Its time, corrected for the member's clock.
-        member: The member that wrote it, or "" if that is not known.
-        file: The file that it is in.
-        line: Its number in the file, from 1.
+        at: The line's time, corrected for the offset of the member's clock.
+        member: The member that wrote the line, or "" if that is not known.
+        file: The file that contains the line.
+        line: The line's number in the file, counted from 1.
         text: The line itself.
-        message: The part of it that matters.
+        message: The line's message without its timestamp and other boilerplate.
     """
 
     at: datetime.datetime
@@ -47,10 +47,11 @@ class Change:
         to: The new leader.
         term: The new leader's term (ZooKeeper: epoch).
         without_leader_ms: The time from the old leader's failure to the election.
-        estimated: Whether no line marks the failure, so its time was derived from the timeouts.
+        estimated: Whether the time of the failure is only estimated from the timeouts, because no
+            line gives it precisely.
         cause: One of `CAUSES`.
         sentence: The cause in words. For "unknown", it says what would settle the question.
-        evidence: The lines on which it rests.
+        evidence: The log lines that support the cause.
         failover_warning: A warning if the change took longer than a simulated failover, or "".
     """
 
@@ -99,10 +100,11 @@ class Member:
 
     Attributes:
         name: Its name, or its id if the logs have no name.
-        id: What the log lines call it.
+        id: The id by which log lines refer to the member.
         files: The files that hold its log. There are none if its log is missing.
         clock_offset_ms: How far its clock is ahead of the median clock, or None if not known.
-        clock_bounds_ms: The offsets that the logs allow. None means no limit on that side.
+        clock_bounds_ms: The lowest and highest clock offset that fit the logs. None means no limit
+            on that side.
     """
 
     name: str

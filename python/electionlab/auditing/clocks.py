@@ -1,4 +1,4 @@
-"""Estimates how far the members' clocks are apart, from causality.
+"""Estimates the offsets between the members' clocks from the order of causes and effects.
 
 If one event caused another, it happened first. Each such pair therefore bounds the difference
 between two clocks from one side. Shortest paths through these bounds give every member an interval.
@@ -27,12 +27,13 @@ _Pairs = list[tuple[LogEvent, LogEvent]]
 
 @dataclasses.dataclass
 class Clock:
-    """How far a clock is ahead of the reference, in seconds.
+    """The offset of one member's clock from the reference clock, in seconds.
 
     Attributes:
-        ahead: The estimate, between the bounds ``low`` and ``high``.
-        uncertainty: By how much corrected times may be off in general.
-        inversions: When an effect still precedes its cause after the correction, and by how much.
+        ahead: The estimated offset. The true one lies between ``low`` and ``high``.
+        uncertainty: The possible error of any corrected time.
+        inversions: The (time, size in seconds) of each case in which an effect still precedes its
+            cause after the correction.
     """
 
     ahead: float = 0.0
@@ -48,7 +49,10 @@ class Clock:
 
 
 class _Bounds:
-    """``most[a, b]`` is the most that the clock of b can be ahead of the clock of a."""
+    """Upper bounds on the offsets between all pairs of clocks.
+
+    The clock of member b is at most ``most[a, b]`` seconds ahead of the clock of member a.
+    """
 
     def __init__(self, members: list[str]) -> None:
         self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
@@ -98,10 +102,12 @@ def _delay(cause: LogEvent, effect: LogEvent) -> float:
 def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
-            # Lines with an unknown author keep their uncorrected times.
+            # Lines with an unknown author cannot be corrected, so their times may be off by the
+            # largest offset of any clock.
             if record.unattributed.first("stop late fsync silence"):
                 clock.uncertainty = skew
-            # the rules for hashicorp/raft rely less on a common clock
+            # hashicorp/raft gets no such margin, because its rules rarely compare times from
+            # different logs.
             elif record.form is not HASHICORP:
                 clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
@@ -132,7 +138,8 @@ def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
 def _estimate(low: float, high: float) -> float:
     """Picks a clock offset within the bounds, and prefers zero or a time zone's offset.
 
-    Otherwise it takes the middle of narrow bounds, and the end nearest to zero of wide ones.
+    If neither fits, it takes the middle of a narrow interval, or the end of a wide interval that is
+    nearest to zero.
     """
     nearest = min(max(0.0, low), high)
     if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
@@ -141,7 +148,7 @@ def _estimate(low: float, high: float) -> float:
 
 
 def _ordered(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    """Pairs of events of which the first cannot have happened after the second."""
+    """Yields pairs of events in which the first cannot have happened after the second."""
     wins = {event.term: event for event in record.all("won") if event.term}
     yield from itertools.pairwise(wins[term] for term in sorted(wins))
     if record.form is ETCD:
@@ -184,7 +191,7 @@ def _etcd_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    """Pairs the start of a member's election with each receipt of the ballot that it then sent.
+    """Pairs the line in which a member starts an election with each line that receives its vote.
 
     A member sends a ballot only after it has entered the election, and also sends it to itself.
     """
@@ -200,9 +207,10 @@ def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields each line of etcd member b that reacts promptly to member a, with its possible causes.
+    """Yields the lines in which etcd member b reacts at once to a, each with possible causes.
 
-    Both ends log a new connection, and voters answer a request at once.
+    The possible causes are lines in the log of member a. Both ends log a new connection at the same
+    moment, and voters answer a request at once.
     """
     me, other = b.events[0].member, a.events[0].member
     connections = a.all("reached", peer=me)
@@ -213,14 +221,16 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields each line of member b that reacts promptly to member a, with its possible causes."""
+    """Yields the lines in which member b reacts at once to member a, each with possible causes."""
     me, other = b.events[0].member, a.events[0].member
-    campaigns = collections.defaultdict(list)  # keyed by the leader on which a timed out
+    # Group the lines in which member a runs for election by the leader that it had given up on.
+    campaigns = collections.defaultdict(list)
     for candidate in a.all("candidate"):
         if timeout := a.last("timeout", before=candidate.at):
             campaigns[timeout.peer].append(candidate)
     for asked in b.all("asked", peer=other)[:100]:
-        # Skip requests that b received as leader, because it may have been paused.
+        # Skip requests that member b received as leader, because b may have been paused and logged
+        # them late.
         if asked.detail not in ("", me):
             yield asked, campaigns[asked.detail]
     wins = {event.term: event for event in a.all("won")}
@@ -232,9 +242,12 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
         elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
             if not (won := wins.get(own.term + 1)):
                 continue
-            if not a.last("timeout retry", won.at - 3, won.at):  # no timeout, so it was a transfer
+            # Member a won without timing out, so b transferred the leadership and stepped down as
+            # soon as a ran for election.
+            if not a.last("timeout retry", won.at - 3, won.at):
                 yield follower, a.all("candidate", won.at - 1, won.at)
-            # Member b reported no silent follower, so it is waking from a pause.
+            # Member b reported no silent follower, so it was paused. On waking, it stepped down as
+            # soon as member a reached it.
             elif not b.last("silence", follower.at - 10, follower.at):
                 yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
     for behind in b.all("behind")[:100]:
@@ -242,12 +255,14 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
 
 
 def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
-    """Finds the clock offset of b from a that explains the most reactions.
+    """Estimates how far b's clock is ahead of a's by matching requests with their responses.
 
-    Returns the number of reactions that it explains, and the offset.
+    The estimate is the most common time difference between a line and its possible causes in the
+    other log. Returns the number of matches and that difference, or (0, 0.0) if too few lines
+    match.
 
     hashicorp/raft does not log granted votes, and its other lines do not say which request they
-    answer, so they have to be matched by their rhythm.
+    answer, so they have to be matched by their timing.
     """
     gaps, reactions = [], set()
     find = _hashicorp_reactions if record.form is HASHICORP else _etcd_reactions

@@ -15,10 +15,11 @@ from electionlab.auditing.timeline import EventIndex
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-#: A placeholder for the time before a log begins, when the member was presumably a leader or a
-#: follower.
+#: A placeholder event for the time before a log begins. The member is assumed to have been a leader
+#: or a follower then.
 _CALM = LogEvent("calm", -math.inf)
-#: For each kind of line, the kinds that may come before it. A start may come at any time.
+#: For each kind of log line, the kinds that may directly precede it in a complete log. A "start"
+#: line may follow any line.
 _COMES_AFTER = {
     ETCD: {
         "candidate": "timeout candidate transfer",
@@ -60,7 +61,8 @@ def gaps_in(log: EventIndex, form: Format) -> list[tuple[float, float]]:
         found += [*_etcd_terms(log), *_etcd_leaders(log)]
     else:
         found += _hashicorp_terms(log) if form is HASHICORP else _zookeeper_epochs(log)
-    # Equal lines within one second may have been dropped as duplicates.
+    # Identical lines within one second may have been dropped as duplicates, so ignore such short
+    # gaps if the timestamps have only whole seconds.
     return [(a.at, b.at) for a, b in found if not (b.coarse and b.at - a.at < 1.01)]
 
 

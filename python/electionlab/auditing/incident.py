@@ -1,4 +1,4 @@
-"""The facts about one change of leader, from which `causes` draws its conclusion."""
+"""The facts about one change of leader, from which the module `causes` determines the cause."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ALIVE = (
     "silence link probe reached learner"
 )
 _EXITS = "no_quorum resigns follower candidate start stop died disk_error removed"
-#: Errors that say that the other end closed the connection, as opposed to falling silent.
+#: Matches the errors that mean that the other end closed or refused the connection.
 CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
 
 
@@ -40,13 +40,14 @@ class Incident:
 
     Attributes:
         old, new: The ids of the two leaders.
-        since, elected: When they were elected. ``until`` is when the one after them was.
+        since, elected: When the old and the new leader were elected. ``until`` is the time of the
+            election after that.
         own: The old leader's log.
         exit: The first line in which the old leader no longer leads, if its log has one.
         suspicions: For each follower that gave up on the old leader, the line in which it did.
-        noticed: When the first of the followers that mattered gave up.
+        noticed: When the first follower gave up on the old leader, ignoring much earlier timeouts.
         witnessed: Whether the old leader's log reaches back to before the failure.
-        slack: By how much times in different logs may be off.
+        slack: The possible error, in seconds, when times from different logs are compared.
     """
 
     def __init__(
@@ -75,7 +76,9 @@ class Incident:
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
         if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
-            self.witnessed = False  # the old leader was still running, so its log is truncated
+            # Other members still heard from the old leader, but its log does not show it stepping
+            # down. Its log must therefore be incomplete.
+            self.witnessed = False
 
     @property
     def left(self) -> float:
@@ -102,7 +105,9 @@ class Incident:
             return False
         if events[-1].at > end - self.slack - 0.1 * self.timeout:
             return True
-        if self.form is HASHICORP:  # a healthy follower may log nothing, unlike a candidate
+        # A healthy hashicorp/raft follower may log nothing for a long time, so its log may end
+        # early and still be complete. A candidate would have kept logging.
+        if self.form is HASHICORP:
             role = self.record.log(member).last("follower timeout candidate won")
             heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
             waits = not role or role.kind == "follower" or role.at > end - 2.1 * self.timeout
@@ -126,9 +131,11 @@ class Incident:
         return self.settings.source == "given" or bool(logged)
 
     def _exit(self) -> LogEvent | None:
-        # hashicorp/raft may report a higher term long after the term that it concerned.
+        # A "higher term" line counts as stepping down only for etcd, because hashicorp/raft may log
+        # it long after the leader's term has ended.
         found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
-        # etcd also logs "became follower" on starting, so look for a start right after it.
+        # etcd also logs "became follower" when it starts. If a "start" line follows immediately,
+        # the leader restarted instead of stepping down.
         if found and found.kind == "follower" and self.form is ETCD:
             return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
         return found
@@ -137,9 +144,9 @@ class Incident:
         log = self.record.log(member)
         if self.form is HASHICORP:
             suspicions = log.all("timeout", self.since, self.elected, self.old)
-            if (
-                self.term and not suspicions
-            ):  # match by term, which works even if the clocks are off
+            if self.term and not suspicions:
+                # Match the timeouts by term instead of by time, which works even if the clocks are
+                # off.
                 near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
                 suspicions = [e for e in near if e.term == self.term and e.at < self.elected]
             stale = min(self.left, self.elected) - 4 * self.timeout
@@ -165,7 +172,7 @@ class Incident:
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: LogEvent) -> bool:
-        """Whether ``exit`` can be the line that ends this term. If not, lines are missing."""
+        """Whether the line ``exit`` can end the old leader's term. If not, lines are missing."""
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
@@ -196,13 +203,16 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "start" and not self.own.last("won", before=exit.at):
-            # An earlier start came before this term.
+            # A start long before the followers timed out precedes this term, so it cannot be the
+            # term's end.
             return exit.at > self.noticed - 4 * self.timeout
         if exit.kind == "follower":
             if exit.at > self.elected + self.slack and self.record.all(
                 "asked", self.noticed, exit.at + self.timeout / 2, self.old
             ):
-                return False  # the old leader had already stepped down and run for election
+                # The old leader had already run for election, so it must have stepped down before
+                # this line.
+                return False
             logs = (self.own, self.record.unattributed)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
             return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
@@ -221,8 +231,9 @@ class Incident:
             return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
         if self.exited("no_quorum") or self.left < self.elected:
             return lost + self.timeout + 3 * beat + self.slack
-        # etcd checks once per timeout whether a majority has answered since the last check. The
-        # checks keep the rhythm that began with its election, unless it has missed a tick.
+        # etcd checks once per election timeout whether a majority has answered since the last
+        # check. Unless the leader has missed a tick, the checks come at whole timeouts after its
+        # election, so the time of the next one is known.
         wait = self.timeout
         steady = self.own.last("won late handover", self.noticed - 3600, self.noticed)
         if steady and steady.kind == "won" and not steady.coarse:
@@ -237,7 +248,7 @@ class Incident:
         return bool(self.exited("no_quorum resigns")) and in_time
 
     def unseen_leader(self) -> LogEvent | None:
-        """Returns a line that implies an unlogged election between those of the two leaders."""
+        """Returns a line that implies an unlogged leader between the old and the new leader."""
         if self.form is not HASHICORP or self.won.term <= self.term + 1:
             return None
         for leads in self.record.all("silence no_quorum", self.since, self.elected):
@@ -256,13 +267,17 @@ class Incident:
         return None
 
     def last_before_silence(self) -> LogEvent | None:
-        """Returns the last line before a period in which missing logs may hide another leader."""
+        """Returns the last line before a period in which another leader may have gone unlogged.
+
+        Returns None if the logs rule out any leader between the old and the new one.
+        """
         if not self.term or self.won.term == self.term + 1:
             return None
         log = self.record.log(self.won.member)
         if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
             before = log.last("timeout retry follower", before=ran.at)
-            # the previous term had a leader, which handed over
+            # The winner ran without timing out, so a leader of the previous term handed over to it.
+            # That leader's election is missing from the logs.
             if before and before.kind == "follower":
                 return ran
             late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
@@ -272,7 +287,8 @@ class Incident:
             return None
         if not self.covered(self.won.member):
             return self.won
-        # A member that logged this election would also have logged one in between.
+        # If the winner's log shows this election and no restart, it would also show any election
+        # since the old leader failed.
         if self.form is not HASHICORP:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
@@ -294,12 +310,12 @@ class Incident:
         return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
 
     def refusal(self, member: str, after: float, before: float) -> LogEvent | None:
-        """A line which shows that nothing listened on a member's port."""
+        """Returns a "connection refused" line about the member in this period, or None."""
         errors = self.record.all("link probe", after, before, member) if member else []
         return next((event for event in errors if "refused" in event.detail), None)
 
     def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
-        """Returns a member's report of a stall that explains a timeout at the time ``at``."""
+        """Returns the line in which a member reports a stall that explains a timeout at ``at``."""
         logs = [self.record.log(member), *[self.record.unattributed] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
         for log in logs:
@@ -312,13 +328,15 @@ class Incident:
         return None
 
     def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[LogEvent, float]]:
-        """Returns the vote requests that arrived in the incident, with their minimum delays."""
+        """Returns each vote request from sender to receiver, with a lower bound on its delay."""
         after = max(self.since, self.onset - 2 * self.slack)
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
             if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
-                continue  # the sender's log has a gap, which may hide a later request
+                # The sender's log has a gap that may hide a later request, so the delay cannot be
+                # determined.
+                continue
             unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
             found.append((asked, asked.at - sent.at if sent else unknown))
         return found
@@ -337,7 +355,8 @@ class Incident:
         """Returns when the old leader failed, estimated from the timeouts if no line shows it."""
         began = verdict.began
         if began is None:
-            # The first of several random timeouts tends to be a little above the minimum.
+            # The first of several random timeouts tends to expire a little after the minimum, hence
+            # the factor 1.25. ZooKeeper's timeout is not random.
             began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
             if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
                 began = self.left - (self.settings.lease or self.timeout / 2)
@@ -350,12 +369,14 @@ class Incident:
             self.form is HASHICORP
             and verdict.cause in ("stopped", "isolated", "oneway")
             and (suspicion := self.suspicions.get(self.new))
-        ):  # the old leader's clock may be off, but the winner's timer limits the error
+        ):
+            # The old leader's clock may be off, so keep the estimate between one and four timeouts
+            # before the new leader timed out.
             began = min(max(began, suspicion.at - 4 * self.timeout), suspicion.at - self.timeout)
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
     def split_votes(self) -> list[LogEvent]:
-        """The lines which show that candidates blocked each other in a term that nobody won."""
+        """Returns the lines that show split votes since the old leader's term."""
         after = max(self.since, self.onset - self.slack)
         found = self.record.all("split", after, self.elected)
         if self.form is ETCD:

@@ -15,7 +15,8 @@ from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.scan import Log
 
 MAX_MEMBERS = 50
-#: A server in hashicorp/raft's text or JSON, with its id and its address.
+#: Matches a server's description in a hashicorp/raft log (text or JSON), and captures the server's
+#: id and address.
 _SERVER = re.compile(
     r"""(?:\{Voter |\{Nonvoter |\bID[\\"']*: ?[\\"']*)([^ \\"',}]{1,260})"""
     r"""[\\"', ]+(?:Address[\\"']*: ?[\\"']*)?([^ \\"',}]+)"""
@@ -24,20 +25,21 @@ _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
-#: Maps kinds of line that do not name their author to the kind that the same member logs next.
+#: Some kinds of log line do not name their author. This maps each such kind to the kind of line
+#: that the same member logs next, from which the author can be taken.
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
     "silence": "follower",
 }  # fmt: skip
-#: The kinds of hashicorp/raft line whose peer is never the author itself.
+#: The kinds of hashicorp/raft log line that always mention a member other than their author.
 _ABOUT_OTHERS = {"replicates", "reached", "aborts", "link", "silence", "asked", "timeout"}
 
 Piece = list[LogEvent]
 
 
 def record_of(logs: Sequence[Log]) -> ClusterLog:
-    """Sorts the events of some files by member.
+    """Groups the events of the log files by the member that wrote them.
 
     Raises:
         ValueError: The files are not the logs of one cluster.
@@ -102,7 +104,10 @@ def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
 
 
 def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[str]]:
-    """Replaces hashicorp/raft's addresses by ids. Returns the names by id, and all ids."""
+    """Replaces server addresses in hashicorp/raft events by server ids.
+
+    Returns the servers' names by id, and the set of all ids.
+    """
     ids: dict[str, str] = {}
     for event in events:
         if "oter " in event.text or "Address" in event.text:
@@ -137,7 +142,8 @@ def _pieces(events: Piece) -> Iterator[Piece]:
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
-    if len(hosts) > MAX_MEMBERS:  # the prefix changes from line to line, so it names no host
+    # There are too many different line prefixes for them to be host names, so ignore the prefixes.
+    if len(hosts) > MAX_MEMBERS:
         hosts = {"": events}
         for event in events:
             event.source = ""
@@ -153,7 +159,7 @@ def _pieces(events: Piece) -> Iterator[Piece]:
 
 
 def _concatenated(events: Piece) -> list[Piece]:
-    """Splits a stream where its time jumps back, because the next file begins there."""
+    """Splits the events of concatenated files wherever the time jumps backwards."""
     pieces = [events[:1]]
     for before, event in itertools.pairwise(events):
         if event.at < before.at - 1 - event.coarse:
@@ -166,7 +172,9 @@ def _attribute(piece: Piece) -> None:
     authors = _authors(piece)
     attributed = [event for event in piece if event.member]
     turns = sum(a.member != b.member for a, b in itertools.pairwise(attributed))
-    if authors and turns < len(authors):  # the members' logs are concatenated, not interleaved
+    # The members' logs are concatenated rather than interleaved, so a line without an author
+    # belongs to the neighbouring line that is nearest in time.
+    if authors and turns < len(authors):
         before = attributed[0]
         for after, event in zip(_next_attributed(piece, attributed[-1]), piece, strict=True):
             if event.member:
@@ -200,23 +208,26 @@ def _stem(event: LogEvent) -> str:
 
 
 def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
-    """Finds the authors of log pieces that name no author, or only an otherwise unknown address.
+    """Assigns an author, by elimination, to each part of a log that names no known member.
 
-    The author is not among the peers that the piece mentions, and it wrote no other piece at the
-    same time. If that leaves several, the piece goes with the file that it was rotated from.
+    The author cannot be a peer that the part mentions, or a member that wrote another part at the
+    same time. If several members remain, the part gets the author of the file that it was rotated
+    from.
     """
     alone = [piece for piece in pieces if len(_authors(piece)) <= 1]
     todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
     done = [piece for piece in alone if piece not in todo]
 
-    # Clusters usually have an odd size. So if no line lists the servers, an even number of known
-    # ids probably lacks the author.
+    # Decide whether all members are known. Clusters usually have an odd size, so if no line lists
+    # the servers, an even number of known ids suggests that one is missing.
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
     all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
 
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
-        for other in meanwhile:  # two exports of one log may overlap
+        # Two exports of one log may overlap. Parts that share several identical lines have the same
+        # author.
+        for other in meanwhile:
             texts = {event.text for event in other}
             if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
                 return other[0].member
@@ -259,7 +270,8 @@ def _timeline(events: Piece) -> EventIndex:
     events = list(filter(is_new, events))
     runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
     for place, run in enumerate(runs):
-        # Precise timestamps in the same second narrow down a time given in whole seconds.
+        # A timestamp in whole seconds is placed midway between its neighbours with precise
+        # timestamps, or else in the middle of its second.
         if run[0].coarse:
             low, high = run[0].at, run[0].at + 1
             if place and low < runs[place - 1][-1].at < high:
@@ -294,7 +306,9 @@ def _size(record: ClusterLog) -> int:
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)
-    if record.form is HASHICORP:  # an address and an id may be the same member
+    # The count may include a member twice, by address and by id. If it does not fit the number of
+    # votes that won the last election, derive the size from that number.
+    if record.form is HASHICORP:
         tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
         if tallies and count // 2 + 1 != int(tallies[0]):
             return max(1, 2 * int(tallies[0]) - 1)
@@ -320,7 +334,9 @@ def _check_one_cluster(record: ClusterLog) -> None:
             first, known = firsts.setdefault(index[1], (start, addresses))
             if (first.member, first.file) != (start.member, start.file) and not known & addresses:
                 raise mixed(f"{first.file} and {start.file} list entirely different servers")
-    if record.form is not ZOOKEEPER:  # ZooKeeper's member ids are the same in every cluster
+    # Members that share no peer belong to different clusters. This test cannot work for ZooKeeper,
+    # whose member ids are the same in every cluster.
+    if record.form is not ZOOKEEPER:
         peer_sets = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
         for a, b in itertools.combinations(peer_sets, 2):
             linked = any(c & peer_sets[a] and c & peer_sets[b] for c in peer_sets.values())

@@ -1,7 +1,8 @@
-"""Notices logs of different clusters whose members have the same names.
+"""Detects logs that come from different clusters whose members have the same names.
 
 ZooKeeper numbers the members of every cluster alike and logs no cluster id, so only their histories
-tell two clusters apart. A contradiction is an error. A mere lack of agreement gets a note.
+tell two clusters apart. Logs that contradict each other raise an error. Logs that merely have
+nothing in common cause a warning.
 """
 
 from __future__ import annotations
@@ -47,8 +48,9 @@ def _check_ballots(record: ClusterLog) -> None:
     heard = {
         member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
         for member, log in record.logs.items()
-    }  # each vote is (sender, round, epoch, zxid)
-    # A zxid holds an epoch and a counter. Those whose counter is 0 occur in every cluster.
+    }
+    # Each vote in `heard` is (sender, round, epoch, zxid). The low 32 bits of a zxid (transaction
+    # id) are a counter. Ignore zxids whose counter is 0, because they occur in every cluster.
     zxids = {member: {v[3] for v in votes if v[3] % 2**32} for member, votes in heard.items()}
     for a, b in itertools.combinations(filter(zxids.get, zxids), 2):
         ours, theirs = (
@@ -57,7 +59,9 @@ def _check_ballots(record: ClusterLog) -> None:
         )
         epochs = {epoch for _, epoch in ours} & {epoch for _, epoch in theirs}
         agreed = {vote[2] for vote in heard[a] if vote[3] in zxids[b]}
-        epochs -= agreed  # a few ids may be equal by chance
+        # Keep only the epochs in which the two logs share no zxid. A few zxids may be equal by
+        # chance, so one shared zxid does not prove that the cluster is the same.
+        epochs -= agreed
         if len(epochs) > 2 * len(agreed) and (ours & theirs or len(epochs) > 1):
             files = " and ".join(record.logs[member].events[0].file for member in (a, b))
             raise mixed(f"{files} show entirely different votes in epoch {min(epochs)}")
@@ -86,7 +90,8 @@ def _history(log: EventIndex, form: Format) -> set[object]:
     """Returns the elections in a log, in a form that can be compared with other members' logs."""
     if form is ZOOKEEPER:
         ballots = {ballot(event)[1:] for event in log.all("asked")}
-        return {vote for vote in ballots if vote[1]}  # every cluster's first election looks alike
+        # Leave out votes from epoch 0, because the first election looks the same in every cluster.
+        return {vote for vote in ballots if vote[1]}
     found = {(event.term, event.member) for event in log.all("won")}
     found |= {(event.term, event.peer) for event in log.all("follows timeout")}
     return {fact for fact in found if all(fact)}

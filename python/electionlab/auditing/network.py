@@ -24,9 +24,13 @@ def quorum_lost(case: Incident) -> Verdict | None:
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
-        stalled = {}  # followers that had only stalled would have reached the old leader on waking
+        # Followers that had only stalled would have reached the old leader on waking. The election
+        # happened without the old leader, so stalls are not the cause.
+        stalled = {}
     if stalled and _lagging(case):
-        stalled = {}  # late heartbeats also explain the followers' late timeouts
+        # A slow network would also make the followers time out late, so late timeouts do not show
+        # that they had stalled.
+        stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
     states = [
@@ -50,7 +54,9 @@ def _down(case: Incident, member: str) -> LogEvent | None:
     refusal = case.refusal(member, max(case.since, at - case.timeout), at + case.timeout)
     restart = log.last("start", at - 30, case.elected + 30)
     if refusal and restart and case.form is HASHICORP and not was_left_out(case):
-        return restart  # this holds even if the clocks could not be aligned
+        # A refused connection and a restart show that the member was down, even if the clocks could
+        # not be aligned.
+        return restart
     alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
     if alive:
         suspicion = case.suspicions.get(member)
@@ -58,21 +64,25 @@ def _down(case: Incident, member: str) -> LogEvent | None:
         seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
-        return None  # the leader was running, so the refusals come from a firewall
+        # Connections to the old leader were refused although it was running, so a firewall caused
+        # the refusals. They do not show that this member was down.
+        return None
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
 
 def _stalled(case: Incident, member: str) -> LogEvent | None:
     """Returns a line that shows that a follower was stalled, or None.
 
-    A running follower times out soon after its leader has stepped down.
+    A running follower times out soon after its leader has stepped down, so a much later timeout
+    indicates a stall.
     """
     if stall := case.stall(member, "fsync pause", case.left):
         return stall
     log = case.record.log(member)
     timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
     if case.form is ETCD and not case.knows_timeout():
-        timeout = max(timeout, 1.0)  # the follower may still have had the default of 1 s
+        # The follower's timeout is not known, so allow for etcd's default of 1 s.
+        timeout = max(timeout, 1.0)
     suspicion = case.suspicions.get(member)
     if not case.covered(member) or (suspicion and suspicion.at < case.left):
         return None
@@ -81,7 +91,8 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     woke = log.first("timeout retry higher behind start", case.left - case.slack)
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and suspicion and CLOSED.search(suspicion.detail):
-        # the follower's read neither timed out nor noticed the closed connection
+        # A running follower notices a closed connection at once, without waiting for its timeout,
+        # so a much shorter delay already indicates a stall.
         limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
@@ -96,7 +107,8 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
     """Returns a line that shows that a follower was frozen while its messages queued up."""
     suspicion = case.suspicions.get(member)
-    # If the link had been cut for that long, the follower would have timed out first.
+    # A request that arrives late, but before the follower has timed out, shows that the follower
+    # was frozen. If the link had been cut for that long, the follower would have timed out first.
     if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (
@@ -104,8 +116,8 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
             ):
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
-        # A follower that wakes up sends its overdue answer at the moment when its overdue timer
-        # fires.
+        # A follower that wakes up sends its overdue answer at the same moment as its overdue timer
+        # fires. Look for an answer and a timeout within 30 ms of each other.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
@@ -120,7 +132,8 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
     patience = case.settings.lease or case.timeout
     for sender, receiver in itertools.permutations(case.record.logs, 2):
         found = case.deliveries(sender, receiver, before)
-        # The time of sending is known only for the first notification of a round.
+        # ZooKeeper logs when an election round begins, but not when it resends a vote. The delay is
+        # therefore known only for the first vote of each round.
         if case.form is ZOOKEEPER:
             found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
             rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
@@ -136,9 +149,10 @@ def _spread(case: Incident, late: _Delays) -> float:
 
 
 def _lagging(case: Incident) -> _Delays:
-    """Returns the late requests on links that were slow repeatedly.
+    """Returns the late vote requests on those links that delivered late more than once.
 
-    A cut link that heals delivers late requests only once.
+    Such links are slow rather than cut, because a cut link delivers its late requests all at once
+    when it heals.
     """
     for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
         links = list(_late_requests(case, case.elected + timeouts * case.timeout))
@@ -151,7 +165,11 @@ def _lagging(case: Incident) -> _Delays:
 
 
 def unevenly_late(case: Incident, sender: str) -> bool:
-    """Whether a member's requests were late at several times, which no healed cut explains."""
+    """Whether a member's vote requests arrived late at several different times.
+
+    That indicates a slow link, because a cut link delivers its late requests all at once when it
+    heals.
+    """
     firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
     return _spread(case, firsts) > 0.3
 
@@ -199,7 +217,8 @@ def cut(case: Incident) -> Verdict | None:
         m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
     ]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
-    # The other systems reconnect slowly, so a later message may have come after the cut healed.
+    # hashicorp/raft and ZooKeeper reconnect slowly, so the cut may have healed well before the
+    # first logged contact. Ignore messages after the election for them.
     if case.form is not ETCD:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
@@ -245,7 +264,7 @@ def cut(case: Incident) -> Verdict | None:
 
 
 def _received_while_unheard(case: Incident) -> LogEvent | None:
-    """Returns a vote that reached a former ZooKeeper leader while its own votes did not get out."""
+    """Returns a vote that reached a former ZooKeeper leader while its own votes were being lost."""
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
     logged = [member for member in case.others if member in case.record.logs]
@@ -256,7 +275,7 @@ def _received_while_unheard(case: Incident) -> LogEvent | None:
 
 
 def _unanswered(case: Incident, request: LogEvent | None) -> bool:
-    """Whether the old leader heard nothing after a request that was certainly answered."""
+    """Whether the old leader received nothing although its vote request was answered."""
     if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
         return False
     end = request.at + case.timeout
@@ -265,7 +284,7 @@ def _unanswered(case: Incident, request: LogEvent | None) -> bool:
 
 
 def _only_its_reads_failed(case: Incident) -> bool:
-    """Whether the streams to an etcd leader broke, while those to its followers kept working."""
+    """Whether only the etcd leader logged broken connections, which suggests a one-way cut."""
     return (
         case.form is ETCD
         and case.noticed >= case.left
@@ -276,7 +295,11 @@ def _only_its_reads_failed(case: Incident) -> bool:
 
 
 def _kept_following(case: Incident) -> bool:
-    """Whether etcd's followers timed out so late that they must have had heartbeats to the end."""
+    """Whether etcd's followers must have received heartbeats until the leader stepped down.
+
+    That is the case if they all gave up on the leader about a full timeout after it stepped down,
+    or later.
+    """
     requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
     signs = [*case.suspicions.values(), *(event for event in requests if event.peer != case.old)]
     latest = case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
@@ -299,7 +322,8 @@ def _sided_with_old(case: Incident, member: str) -> bool:
 
 def was_left_out(case: Incident) -> bool:
     """Whether the election took place without the old leader."""
-    # With hashicorp/raft both times come from the winner's log, so clock errors do not matter.
+    # For hashicorp/raft, the times of the election and of the first contact both come from the
+    # winner's log, so no margin for clock errors is needed.
     slack = 0.05 if case.form is HASHICORP else case.slack
     return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
 
@@ -316,17 +340,24 @@ def _back_in_touch(case: Incident) -> float:
             for e in log.all("reached backs_up", case.elected, case.until, case.old)
         ]
         if case.won.kind != "won":
-            return case.elected  # only the winner's log could show otherwise
+            # Only the winner's log shows when contact was restored. Without it, assume that the old
+            # leader was reachable at the election.
+            return case.elected
     else:
         signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
     return signs[0].at if signs else case.until
 
 
 def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
-    """Returns a line that shows that the leader's outgoing links failed, and not its disk."""
+    """Returns a line that shows that the leader was silent because its outgoing links failed.
+
+    Returns None if a stalled disk or a healed cut could also explain the silence.
+    """
     first = case.first_suspicion if case.form is ETCD else case.suspicions.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
-        return None  # the leader missed an earlier request, so this one came after the cut healed
+        # The leader missed an earlier vote request, so it could not receive either. The request
+        # that it did hear came after the cut had healed.
+        return None
     if case.exited("no_quorum resigns") and case.form is not ETCD:
         return case.exit if left_out else None
     if case.exited("no_quorum") and heard.at < case.left:
@@ -346,7 +377,8 @@ def _broken_link(case: Incident) -> LogEvent | None:
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
     if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
-        # The old leader then timed out on the new one, which is a separate fault.
+        # The old leader later timed out while following the new leader. That is a separate fault,
+        # so ignore the errors that belong to it.
         end = again[0].at - case.timeout
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
@@ -360,7 +392,8 @@ def _broken_link(case: Incident) -> LogEvent | None:
 def _briefly_cut(case: Incident) -> Verdict | None:
     """Detects a cut that healed before the leader's deadline to step down.
 
-    A broken connection tells it from a pause, which breaks none.
+    A broken connection distinguishes such a cut from a pause, because a pause breaks no
+    connections.
     """
     alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
     if case.form is ETCD and (broken := _broken_link(case)) and (alive or broken.at < case.left):
@@ -381,7 +414,7 @@ def _campaigned_unheard(case: Incident) -> bool:
 
 
 def _both_ends_timed_out(case: Incident) -> bool:
-    """Whether a ZooKeeper leader and its followers waited for each other at the same time."""
+    """Whether a ZooKeeper leader and its followers logged read timeouts at about the same time."""
     own = case.record.all("learner", case.left - case.timeout, case.left + case.slack)
     theirs = [
         suspicion
@@ -393,7 +426,7 @@ def _both_ends_timed_out(case: Incident) -> bool:
 
 
 def _link_failed(case: Incident, member: str) -> bool:
-    """Whether the leader's connection to a follower broke or hung although the follower ran."""
+    """Whether the leader's connection to a running follower broke or hung."""
     log = case.record.log(member)
     after, before = case.left - 2 * case.timeout, case.elected + 0.5 * case.timeout
     if case.form is ZOOKEEPER or log.first("start stop", after - 5, before + 1):

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
-#: The report omits its plot above this many changes, because it would be unreadable.
+#: If there are more leader changes than this, the HTML report omits its plot, which would be
+#: unreadable.
 _MAX_DRAWN = 100
 _SOURCES = {
     "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
@@ -44,7 +45,8 @@ class Audit:
         election_timeout_ms: The election timeout (ZooKeeper: syncLimit ticks).
         heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime).
         settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
-        crash_failover_ms: The range of 98% of simulated failovers with these settings.
+        crash_failover_ms: The 1st and 99th percentile of the simulated failover time after a crash
+            with these settings, or None if they cannot be simulated.
         notes: What was missing or odd in the logs.
     """
 
@@ -69,7 +71,7 @@ class Audit:
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences about the settings and the clocks."""
+        """Sentences that state the election timeout, expected failover time and clock offsets."""
         found = [
             f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
             f"({_SOURCES[self.settings_source]})."
@@ -106,7 +108,7 @@ class Audit:
         }
 
     def to_frame(self) -> pd.DataFrame:
-        """One row per change, with the column names of ``--json``."""
+        """Returns a table with one row per leader change, and the column names of ``--json``."""
         require("pandas")
         import pandas as pd
 
@@ -156,7 +158,7 @@ class Audit:
         path_of("path", path).write_text(page, encoding="utf-8")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:
-        """Writes the debugger's page for `trace`, with the sentence of each change as a caption."""
+        """Writes `trace` as an HTML debugger page, with each change's explanation as a caption."""
         trace, captions = self.trace, {}
         times, steps = trace.columns["time_ns"], trace.columns["step"]
         for change in self.changes:

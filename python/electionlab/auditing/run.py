@@ -83,7 +83,8 @@ def audit(
     clocks = align(record)
     record.notes += consistency_notes(record, clocks)
     record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
-    # Lines without an author and thinned logs would cause false reports of gaps.
+    # Report gaps only if every line has a known author and the scanner has dropped no repeated
+    # lines. Otherwise the apparent gaps may not be in the files.
     if not (record.unattributed.events or any(log.thinned for log in logs)):
         record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)

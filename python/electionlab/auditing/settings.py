@@ -1,4 +1,4 @@
-"""The cluster's timeouts, and how long the simulation says a failover takes with them."""
+"""Determines a cluster's timeouts, and simulates how long a failover takes with them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Settings:
     """The timing of a cluster, in seconds.
 
     Attributes:
-        timeout: How long a follower waits for its leader, at least.
+        timeout: The minimum time that a follower waits for its leader.
         heartbeat: The heartbeat interval, or ZooKeeper's tick.
         source: "given", "logged", "inferred" (from the timing of lines) or "assumed".
         pre_vote: Whether candidates ask for pre-votes.
@@ -81,14 +81,15 @@ def timer_lengths(record: ClusterLog, member: str, after: float, before: float) 
 
 
 def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
-    """Infers the timeouts of hashicorp/raft from when its timers fired, as only Vault logs them."""
+    """Infers hashicorp/raft's timeouts from when its timers fired, since only Vault logs them."""
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():
         for timeout in log.all("timeout")[:10]:
             if not timeout.peer and (began := log.last("follower", before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if waits else 0.0
-    # A leader complains about a silent follower as soon as the lease has run out.
+    # A leader reports a silent follower as soon as its lease has run out, so the reported silences
+    # reveal the length of the lease.
     spans = [event.span for event in record.all("silence") if event.span > 0.04]
     round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
     lease = min(statistics.multimode(round_ones), default=0.0)
@@ -119,7 +120,8 @@ def expected_failover(form: Format, settings: Settings, size: int) -> tuple[floa
     if form is ETCD:
         name, options = "etcd", etcd_options(timeout // beat * beat, beat, settings.pre_vote)
     elif form is HASHICORP:
-        # A follower checks for silence every one to two timeouts, so it may need up to three.
+        # A hashicorp/raft follower checks for a silent leader only every one to two timeouts, so it
+        # may take up to three timeouts to notice a crash.
         name, options = "hashicorp_raft", {
             "election_timeout_ms": (timeout, 3 * timeout), "heartbeat_interval_ms": beat,
             "quorum_timeout_ms": timeout, "pre_vote": settings.pre_vote,

@@ -1,4 +1,4 @@
-"""Finds the leader of each term. Terms give the order, so this needs no common clock."""
+"""Finds the leader of each term. Leaders are ordered by term, so clock errors do not matter."""
 
 from __future__ import annotations
 
@@ -41,14 +41,15 @@ def complete(record: ClusterLog) -> None:
         for won in log.all("won"):
             candidate = log.last("candidate won", won.at - 60, won.at)
             if candidate and candidate.kind == "candidate":
-                # old versions do not log the term of a win
+                # Old versions do not log the term when they win, so take it from the preceding
+                # "candidate" line.
                 won.term = max(won.term, candidate.term)
     if record.form is ZOOKEEPER:
         _correct_leaders(record)
 
 
 def _correct_leaders(record: ClusterLog) -> None:
-    """Corrects the leader that ZooKeeper followers' ballots suggest, using the winners' logs."""
+    """Replaces the leaders inferred from ZooKeeper's votes by those that logged their own win."""
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
         agrees = [
@@ -67,7 +68,8 @@ def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
-    # These lines come from Consul's gossip, which a restarted member hears again.
+    # "New leader elected" lines come from Consul's gossip and have no term. A restarted member may
+    # hear old ones again, so take the term only from a later timeout on the same leader.
     for follows in log.all("follows"):
         after = log.first("timeout follows start", follows.at)
         if after and after.kind == "timeout" and after.peer == follows.peer:
@@ -87,7 +89,7 @@ def ballot(event: LogEvent) -> tuple[int, ...]:
 
 
 def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
-    """The ballot that a member settled on, given the notifications that it received."""
+    """Returns the vote that a ZooKeeper member settled on, given the notifications it received."""
     cast = [(ballot(vote), vote) for vote in votes]
     own = [vote for vote, line in cast if line.peer == line.member]
     last = own[-1] if own else max(vote for vote, _ in cast)
@@ -97,7 +99,8 @@ def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
             if vote[4] == leads[4]
             and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
         }  # fmt: skip
-        if 2 * len(backers) > size:  # a leader without a majority is stale
+        # Accept a server's claim to lead only if a majority backs it. Otherwise the claim is stale.
+        if 2 * len(backers) > size:
             return leads
     return last
 
@@ -111,15 +114,16 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
             leads, _, epoch, _, leader = _outcome(votes, size)
             follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
             if follows.peer == follows.member or stated > epoch + 1:
-                follows.peer = ""  # these votes may belong to an earlier election
+                # These votes may belong to an earlier election, so treat the leader as unknown.
+                follows.peer = ""
         after = log.first("epoch asks", follows.at)
         if stated:
             follows.term = stated
         elif after and after.kind == "epoch":
             follows.term = after.term
         elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
-            # A member's first vote in the next election carries its epoch, unless it failed to
-            # sync.
+            # A member's first vote in the next election carries the epoch that it last joined. A
+            # lower epoch than expected means that it failed to sync, so the epoch is unknown.
             epoch = min(ballot(own[0])[2], 2**32)
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
@@ -148,7 +152,9 @@ def terms_of(record: ClusterLog) -> list[Term]:
             for vote in record.all("asked", before=first.at)
         )
         if leads_on or any(suspicion.term == first.term for suspicion in suspicions):
-            terms[0].began = None  # a follower merely found its leader again
+            # A follower only reconnected to the existing leader, so this line does not mark an
+            # election.
+            terms[0].began = None
     if terms and terms[0].began and (earlier := _leader_before(record, terms[0].began)) is not None:
         terms.insert(0, Term(0, earlier, None))
     return terms
@@ -157,17 +163,23 @@ def terms_of(record: ClusterLog) -> list[Term]:
 def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
     """Returns the leader's id at the start of the logs, "" if unknown, or None if nobody led."""
     if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
-        return None  # the Raft systems spend term 1 on their initial configuration
+        # etcd and hashicorp/raft use term 1 for their initial configuration, so the leader of term
+        # 2 has no predecessor.
+        return None
     if lost := record.all("lost", before=first.at):
         return lost[-1].peer
     winner = first.member if first.kind == "won" else first.peer
     for member, log in record.logs.items():
-        limit = first.at + 60 * (member != winner)  # a paused leader notices its successor late
+        # A paused leader notices its successor late, so search the other members' logs until a
+        # minute after the election.
+        limit = first.at + 60 * (member != winner)
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
-            # The member's own votes state its epoch.
+            # A ZooKeeper member's own votes state its epoch, which shows whether it led the
+            # previous epoch.
             if votes := log.all("asked", ended.at, ended.at + 2, member):
-                # A server also resigns if it was chosen but never got to lead.
+                # A server also logs a shutdown if it was chosen but never began to lead, so check
+                # that it really led.
                 led = "sufficient" in ended.detail or ended.at > first.at
                 return member if led and ballot(votes[0])[2] == first.term - 1 else ""
             rivals = len(record.logs) < record.size or record.all("won", first.at, ended.at)

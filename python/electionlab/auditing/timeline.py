@@ -22,7 +22,11 @@ _CLUTTER = re.compile(
 
 
 class EventIndex:
-    """Looks up events by kind and time. Kinds are separated by spaces, and bounds are exclusive."""
+    """A list of log events that can be searched by kind and time.
+
+    In the methods, ``kinds`` is a space-separated list of kinds, and the bounds ``after`` and
+    ``before`` are exclusive.
+    """
 
     def __init__(self, events: Iterable[LogEvent] = ()) -> None:
         self.events = sorted(events, key=time_of)
@@ -64,13 +68,13 @@ class ClusterLog:
     """Everything that the logs of one cluster say.
 
     Attributes:
-        form: The system.
+        form: The log format, which identifies the system.
         logs: The events of each member whose log was given, by its id.
         unattributed: Events from a shared stream whose author is not known.
         members: The ids of all members that are mentioned.
         names: The members' names by id, where known.
         size: The number of voting members.
-        notes: What the reader should know about the input.
+        notes: Warnings about the input, for the report.
         beginnings: The first time in each file.
         gaps: For each member, the periods in which its log lacks lines.
     """
@@ -105,7 +109,10 @@ class ClusterLog:
         return shown(self.names.get(member, member), 80)
 
     def short_text(self, event: LogEvent) -> str:
-        """Returns an event's message without boilerplate and with names for ids, safe to print."""
+        """Returns an event's message for display, with member ids replaced by names.
+
+        Boilerplate is removed, and control characters are escaped.
+        """
         text = _CLUTTER.sub("", self.form.message(event))
         return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)
 

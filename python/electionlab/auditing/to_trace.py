@@ -19,7 +19,7 @@ _MESSAGES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
 
 @dataclasses.dataclass(frozen=True)
 class Views:
-    """The roles that the members logged, together with the faults that the audit found."""
+    """Builds traces from the roles that the members logged and the faults that the audit found."""
 
     record: ClusterLog
     cases: Sequence[tuple[Incident, Verdict]]
@@ -61,7 +61,8 @@ class Views:
             if member == case.old:
                 yield LogEvent("leader", max(case.since, 0.0), term=case.term)
                 if case.elected - case.slack < case.left < case.elected + case.slack:
-                    # The times are within the clock error, so do not show two leaders at once.
+                    # The old leader stepped down within the clock error of the election. Show it
+                    # stepping down first, because the logs do not prove an overlap.
                     yield LogEvent("follower", case.elected - 1e-5)
                 if verdict.cause == "paused":
                     yield LogEvent("follower", failed + 1e-6)
@@ -97,7 +98,7 @@ class Views:
             recorder.view(at, node, *seen)
 
     def _add_requests(self, recorder: Recorder, nodes: dict[str, int], start: float) -> None:
-        """Adds the vote requests that both ends logged."""
+        """Adds to the trace each vote request that both its sender and its receiver logged."""
         pairs: dict[LogEvent, LogEvent] = {}
         for asked in self.record.all("asked", start):
             if asked.detail in _MESSAGES:
