@@ -19,7 +19,7 @@ from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
 
 MAX_MEMBERS = 9
-#: Linux resends a packet after about this time plus the round trip.
+#: Linux's TCP resends a lost packet after about this many ms plus one round trip.
 RETRANSMISSION_MS = 200.0
 _WITHIN_REGION_MS = 1.0
 
@@ -28,7 +28,7 @@ RoundTrips = dict[tuple[int, int], "Time"]
 
 
 class Time:
-    """A random time, given as a number, a range, percentiles or a `Delay`."""
+    """The distribution of a duration, given as a number, a range, percentiles or a `Delay`."""
 
     def __init__(self, name: str, given: Any) -> None:
         if isinstance(given, Mapping):
@@ -42,7 +42,7 @@ class Time:
         self.median, self.p99 = self.exceeded_by(0.5), self.exceeded_by(0.01)
 
     def above(self, ms: Any, *, heavy: bool = False) -> Array:
-        """Returns the probability that this random time exceeds ``ms``.
+        """Returns the probability that the duration exceeds ``ms``.
 
         With ``heavy``, a power law replaces the tail beyond the last given percentile. It starts
         with the slope of the log-normal tail, so the measurements cannot tell the two apart.
@@ -80,7 +80,7 @@ class Stalls:
         kind: "pause", "disk", or the way in which the API server fails.
         length: How long a stall lasts.
         per_hour: How often one begins.
-        slow_ms: What a slow API server adds to each request.
+        slow_ms: The time that a slow API server adds to each request.
     """
 
     kind: str
@@ -102,12 +102,12 @@ class Conditions:
 
     @property
     def leaders(self) -> list[int]:
-        """The members to try as leader. One is enough if all links are alike."""
+        """The members to simulate as leader: all, or only member 1 if all links are alike."""
         alike = len(set(self.round_trips.values())) == 1
         return [1] if alike else list(range(1, self.members + 1))
 
     def network(self, *, calm: bool = False) -> Network:
-        """The simulated network. A calm one has no packet loss and no latency spikes."""
+        """Returns the simulated network. With ``calm``, it has no packet loss or latency spikes."""
         links: dict[Any, Link] = {
             ends: Link(
                 one_way_delay_ms=_one_way(trip, calm),
@@ -123,7 +123,8 @@ def _one_way(trip: Time, calm: bool) -> Any:
     half = trip.median / 2
     if calm or not half or trip.delay.spec["kind"] == "constant":
         return 0.95 * half, 1.05 * half
-    # A slow round trip is usually slow in one direction, so each direction gets half of the spikes.
+    # A slow round trip is usually slow in only one direction. So a one-way delay has spikes half as
+    # often as a round trip, but each spike is just as large.
     spikes = {100 - 50 * 0.1**k: trip.exceeded_by(0.1**k) - half for k in range(1, 7)}
     return percentiles({10: trip.exceeded_by(0.9) / 2 or half, 50: half, **spikes})
 
@@ -180,7 +181,10 @@ def _between_regions(given: Any) -> dict[tuple[str, str], Time]:
 
 
 def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
-    """Reads a matrix, or its upper triangle as a flat list, and calls the regions A, B, C, ..."""
+    """Converts a matrix of round trips to a dict by pair of regions, which it names A, B, C, ...
+
+    The matrix may also be given as a flat list of its upper triangle.
+    """
     for size in range(2, MAX_MEMBERS + 1):
         names = "ABCDEFGHI"[:size]
         if len(rows) == size and all(isinstance(r, list) and len(r) == size for r in rows):

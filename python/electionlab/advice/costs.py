@@ -23,18 +23,24 @@ from electionlab.sweeps.run import sweep
 
 HOURS_PER_MONTH = 30 * 24
 MONTH_MS = HOURS_PER_MONTH * 3_600_000
-#: Stalls are grouped into classes by length. This is the ratio of a class's upper to its lower
-#: limit.
+#: Stalls are grouped into classes of similar length, and one length is simulated per class. The
+#: longest stall in a class is this many times as long as the shortest.
 _CLASS_RATIO = 1.07
-#: If a plain simulation shows this many leader changes, their count is used instead of the formula.
+#: If a simulation without faults shows at least this many leader changes, their rate is counted
+#: directly instead of being computed by `network_formula`.
 _ENOUGH_EVENTS = 20
-#: The interval around the result of `network_formula` extends by this factor in each direction.
+#: `network_formula` is rough, so its interval runs from the result divided by this factor to the
+#: result multiplied by it.
 _FORMULA_FACTOR = 10
 
 
 @dataclasses.dataclass(frozen=True)
 class Rate:
-    """Leader changes per month, with log-normal tails and with heavy tails."""
+    """The expected leader changes per month, under two assumptions about rare long delays.
+
+    ``lognormal`` assumes that delays beyond the measured percentiles have a log-normal tail, and
+    ``heavy`` assumes a power law.
+    """
 
     lognormal: Estimate
     heavy: float
@@ -47,7 +53,7 @@ def _mean(values: Array) -> Estimate:
 
 
 class Costs:
-    """Runs the experiments for one model under given conditions."""
+    """Estimates by simulation the failover time and needless leader changes of one setting."""
 
     def __init__(
         self, family: str, model: Model, conditions: Conditions, trials: int, seed: int
@@ -81,10 +87,11 @@ class Costs:
     # --- after a crash ----------------------------------------------------------------------------
 
     def failovers_ms(self) -> Array:
-        """The times from a crash of the leader to the next leader; NaN if none was elected."""
+        """Returns each trial's time from the leader's crash to the next leader, or NaN if none."""
         model, load = self.model, []
         if self.family in ("etcd", "hashicorp") and self.conditions.writes_per_second:
-            # Writes leave some logs behind, and those members cannot win the election.
+            # Simulate client writes, because they leave some members' logs behind, and those
+            # members cannot win the election.
             gap_ms = max(1000 / self.conditions.writes_per_second, model.interval_ms / 2)
             write = actions.command("leader", "Propose", value=1)
             load = [actions.at_random(write, every_ms=min(gap_ms, 1e9), repair_after_ms=False)]
@@ -102,17 +109,21 @@ class Costs:
         return np.asarray(times[runs["measured"] > 0])
 
     def _hashicorp_detection_ms(self, size: int) -> Array:
-        """Samples the time from a crash to the first candidate, which the model underestimates.
+        """Samples the time from a hashicorp/raft leader's crash until a member can run and win.
 
-        A follower of hashicorp/raft checks every T to 2T whether the leader has been silent for T,
-        and refuses to vote until then.
+        The simulated protocol underestimates this time. With the timeout T, a real follower checks
+        only every T to 2T whether the leader has been silent for T, and it refuses to vote until it
+        has noticed.
         """
         members, timeout = self.conditions.members, self.model.longest_ms / 2
         a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
-        period = np.sqrt(1 + 3 * a)  # a random moment is more likely to fall into a long period
+        # Sample the length of the check interval in progress, from 1 to 2 timeouts. The square root
+        # accounts for a random moment being more likely to fall into a long interval.
+        period = np.sqrt(1 + 3 * a)
         noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
-        # The last heartbeat crosses a link once, and the pre-vote twice.
+        # Wait until a majority has noticed, and add three one-way delays: one for the last
+        # heartbeat and two for the pre-vote.
         return np.asarray(np.sort(noticed)[:, members // 2] + 3 * one_way)
 
     # --- without faults ---------------------------------------------------------------------------
@@ -143,7 +154,7 @@ class Costs:
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
     def lease_writes(self) -> Estimate:
-        """Estimates the lease writes per minute. Each of the leader's writes is two messages."""
+        """Estimates the writes per minute to a Kubernetes lease, at two messages per write."""
         alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
@@ -158,14 +169,17 @@ class Costs:
         return messages, Rate(Estimate(lognormal, low, high, 0, 0), heavy)
 
     def network_formula(self, *, heavy: bool = False) -> float:
-        """Computes how often per month silent links cost the leader its majority."""
+        """Computes how often per month packet loss and delays cost the leader its majority."""
         rates = []
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
             trips = trips[:1] if self.family == "kubernetes" else trips
             onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
-            spare = len(trips) // 2  # the leader can do without this many links
-            if self.family == "etcd":  # etcd checks its quorum only once per election timeout
+            # The leader keeps its majority as long as at most this many links are silent.
+            spare = len(trips) // 2
+            # etcd checks its quorum only once per election timeout, so it steps down only if too
+            # many links are silent at such a check.
+            if self.family == "etcd":
                 rate = _count_distribution(shares)[spare + 1 :].sum() / self.model.leader_timeout_ms
             else:
                 rate = onsets @ [
@@ -175,14 +189,20 @@ class Costs:
         return float(np.mean(rates))
 
     def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
-        """Returns the rate per ms of a link's timeouts, and the share of time spent in them."""
+        """Estimates how often one link stays silent for longer than the leader's timeout.
+
+        Returns the number of such silences per ms, and the fraction of the time for which the link
+        is overdue.
+        """
         loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
         chance = (1 - loss) * loss**losses
         wait = (RETRANSMISSION_MS + trip.median) * (2.0**losses - 1)
         # Both the heartbeat and its reply may need retransmissions.
         chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
         limit = self.model.leader_timeout_ms
-        if self.family != "kubernetes":  # the silence began with the previous reply
+        # The leader measures silence from the previous reply, which arrived one round trip after
+        # the previous heartbeat. Adjust the time left for this heartbeat accordingly.
+        if self.family != "kubernetes":
             limit += trip.median - interval
         times = limit * np.geomspace(1, 30, 80)
         late = trip.above(np.subtract.outer(times, waits), heavy=heavy) @ chances
@@ -211,18 +231,21 @@ class Costs:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
             return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
 
-        # If stalls of one length depose the leader in every trial, longer ones need no simulation.
+        # If stalls of one length depose the leader in every trial, longer ones will too. Bisect for
+        # that length, so that the longer ones need no simulation.
         certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
         outcomes, heavy, unseen = [], [], 0.0
         for k in classes:
             lost = simulate(max(k, classes[certain - 1]) if certain else k)
             outcomes.append(per_month * shares[k] * lost)
             heavy.append(per_month * heavy_shares[k] * lost)
-            if not lost.any():  # shorter stalls count as harmless
+            # No stall of this length deposed the leader, so treat all shorter stalls as harmless
+            # too.
+            if not lost.any():
                 borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
                 if borderline and self.family != "hashicorp":
-                    # The "rule of three" gives the 95% upper limit for an event that was never
-                    # seen.
+                    # An event that was never seen in n trials has a probability below 3/n, with 95%
+                    # confidence (the "rule of three"). Add that to the upper estimate.
                     unseen = float(per_month * shares[k] * 3 / lost.size)
                 break
         if not outcomes:
@@ -238,19 +261,23 @@ class Costs:
     def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
         """Returns for each trial whether one stall of this length deposes the leader."""
         model, trials = self.model, max(30, self.trials // 10)
-        if self.family == "hashicorp":  # on waking, the leader finds that its lease has expired
+        # A hashicorp/raft leader steps down on waking if its lease has expired, so no simulation is
+        # needed.
+        if self.family == "hashicorp":
             since_contact_ms = np.linspace(0, model.replication_ms, trials)
             return np.asarray(since_contact_ms + length_ms > model.leader_timeout_ms)
         first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
         last = first + math.ceil(model.leader_timeout_ms / model.interval_ms) * model.interval_ms
-        moments: list[Any] = [(first / 2, actions.heal())]  # heal() only marks a moment
+        # No link is cut, so heal() has no effect. It only marks the time at which measuring begins.
+        moments: list[Any] = [(first / 2, actions.heal())]
         if stalls.kind == "pause":
             moments += [((first, last), actions.pause("leader", resume_after_ms=length_ms))]
         elif self.family == "etcd":
             write = actions.command("leader", "Propose", value=1)
             moments += [(first, actions.set_disk("leader", length_ms)), ((first, last), write)]
         else:
-            # The outage has fixed times, so the leader's renewals get a random phase instead.
+            # The outage begins at a fixed time. To vary where it falls between two lease renewals,
+            # trigger a renewal at a random time before it.
             begin, end = self._outage(stalls)
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
@@ -262,7 +289,8 @@ class Costs:
         runs = self._run(stall, trials, network=self._calm)
         if self.family == "etcd":
             return np.asarray((runs["rounds"] > 0) | (runs["censored"] > 0))
-        resumed = int(stalls.kind == "pause")  # a leader that wakes up counts as a leadership
+        # The simulator counts a paused leader that resumes as a new leadership, so allow for one.
+        resumed = int(stalls.kind == "pause")
         return np.asarray((runs["leaderships"] > resumed) | (runs["censored"] > 0))
 
     def _outage(self, stalls: Stalls) -> tuple[list[Any], list[Any]]:
@@ -281,7 +309,8 @@ class Costs:
                 [actions.set_link(fast, electors, server, both_ways=False)],
             )
         begin, end = [actions.cut(electors, server)], [actions.heal()]
-        if stalls.kind == "refusing":  # a refusal acts like a timeout after one round trip
+        # Model a refused request as one that times out after a single round trip.
+        if stalls.kind == "refusing":
             timeout_ms = self.model.protocol.options["request_timeout_ms"]
             for node in electors:
                 begin.append(actions.set_options(node, request_timeout_ms=self._slowest_ms + 1))
@@ -298,11 +327,13 @@ def _count_distribution(chances: Array) -> Array:
 
 
 def _with_lasting_timeouts(rates: Array) -> float:
-    """Returns the leader changes per month if each term has the rate of one of the trials.
+    """Averages the trials' leader changes per month, giving more weight to the stable trials.
 
-    A term is assumed to last a month at most.
+    Each trial stands for a term with its own random election timeouts, and ``rates`` holds the
+    leader changes per month under those timeouts.
 
-    An etcd follower draws its timeout once per term, so terms with long timeouts last longer.
+    An etcd follower draws its timeout once per term, so terms with long timeouts last longer and
+    cover more of the time. A term is assumed to last a month at most.
     """
     ended = -np.expm1(-rates)
     months = np.divide(ended, rates, out=np.ones_like(rates), where=rates > 0)

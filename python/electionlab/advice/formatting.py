@@ -1,6 +1,7 @@
 """Formats times and rates for the table and the figure."""
 
-#: Rates below this many changes a month, about one in eight years, all count as equal.
+#: Rates below this many leader changes a month (about one in eight years) are all treated as
+#: equally good.
 NEGLIGIBLE = 0.01
 
 

@@ -26,7 +26,7 @@ _CHOSEN, _FLOOR = "#0072B2", NEGLIGIBLE / 2
 
 @sizes.sized
 def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Draws a row for each setting: its failover time on the left, its instability on the right.
+    """Draws a row for each setting, with its failover time and its needless leader changes.
 
     Args:
         advice: The result of `advise`.
@@ -75,7 +75,7 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
 
 
 def _finish_rates(ax: Axes, panel: Axes, tolerated: float) -> None:
-    """Labels the right panel, and adds the legend of both."""
+    """Labels the panel of needless leader changes, and adds one legend for both panels."""
     limit = panel.axvline(tolerated, color=style.VERMILLION, linestyle="--", linewidth=1)
     panel.set(xscale="log", yticks=[], xlabel="needless changes a month")
     panel.set_xlim(_FLOOR / 2, max(3 * panel.dataLim.x1, 20 * tolerated))

@@ -53,7 +53,7 @@ class _Page:
         return dict(self.series(name)).get("", 0.0)
 
     def series(self, suffix: str, label: str = "") -> list[tuple[str, float]]:
-        """The label and the value of each sample whose name ends in the suffix."""
+        """Returns (label value, sample value) for each metric whose name ends in ``suffix``."""
         return [
             (dict(_LABEL.findall(labels)).get(label, ""), float(value))
             for name, labels, value in self._samples
@@ -64,10 +64,10 @@ class _Page:
 def read_metrics(
     family: str, sources: Any, given: dict[str, Any], members: int | None = None
 ) -> tuple[dict[str, Any], str, tuple[str, ...]]:
-    """Derives from the Prometheus pages those arguments of `advise` that are None.
+    """Fills in the missing (None) arguments of `advise` from Prometheus metrics pages.
 
     Returns:
-        The arguments, what was assumed to find them, and any warnings.
+        The completed arguments, a text that states the assumptions made, and any warnings.
 
     Raises:
         ValueError: A needed series is missing or damaged, or the pages do not belong together.
@@ -99,7 +99,8 @@ def _read_hashicorp(pages: list[_Page], found: dict[str, Any]) -> str:
             raise ValueError(f"{page.name} comes from etcd, so it has no {_LAST_CONTACT}")
         for quantile, ms in page.series(_LAST_CONTACT, "quantile"):
             if 0 < (level := 100 * _number(quantile)) < 100:
-                worst[level] = max(ms, worst.get(level, 1.0))  # the samples are whole ms
+                # The samples are rounded to whole milliseconds, so use at least 1 ms.
+                worst[level] = max(ms, worst.get(level, 1.0))
     if len(worst) < 2:
         raise ValueError(
             f"no page has quantiles of {_LAST_CONTACT}; only the leader reports them, so include "
@@ -160,9 +161,10 @@ def _fsyncs_per_second(page: _Page) -> float:
 
 
 def _uptime_s(page: _Page) -> float:
-    """Estimates a member's uptime from its last garbage collection, as a page has no timestamp.
+    """Estimates a member's uptime in seconds as the time from its start to its last GC.
 
-    Go collects garbage at least every two minutes.
+    A metrics page has no timestamp, but Go collects garbage at least every two minutes, so the last
+    collection is close to the present.
     """
     start = page.value("process_start_time_seconds")
     return start and page.value("go_memstats_last_gc_time_seconds") - start
@@ -170,7 +172,8 @@ def _uptime_s(page: _Page) -> float:
 
 def _warnings(pages: list[_Page], given: dict[str, Any]) -> Iterator[str]:
     page = max(pages, key=lambda page: page.value(_CHANGES))
-    if (changes := page.value(_CHANGES) - 1) > 0:  # etcd counts the first election too
+    # Subtract one, because etcd also counts the first election as a leader change.
+    if (changes := page.value(_CHANGES) - 1) > 0:
         hours = _uptime_s(page) / 3600
         span = f"in {hours:,.1f} hours" if hours > 0.1 else "since it started"
         yield (
@@ -187,7 +190,7 @@ def _warnings(pages: list[_Page], given: dict[str, Any]) -> Iterator[str]:
 
 
 def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], float]]:
-    """The ids of the members, and the mean round trips that they have measured."""
+    """Returns the members' ids, and the mean round trip in ms for each pair that was measured."""
     known: dict[frozenset[str], float] = {}
     views = []
     for page in pages:
@@ -211,7 +214,8 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
         if member not in peers:
             source = "the same member" if member == other else "different clusters"
             raise ValueError(f"{a} and {b} come from {source}")
-    # A page still lists peers that have been removed, so count only those that every page knows.
+    # A metrics page still lists peers that have been removed, so count only the members that appear
+    # on every page.
     ids = set.intersection(*({member, *peers} for _, member, peers in views))
     if len(ids) > MAX_MEMBERS:
         raise ValueError(f"the pages name {len(ids)} members, but the limit is {MAX_MEMBERS}")

@@ -42,15 +42,16 @@ class Row:
 
     Attributes:
         setting: The settings by name, with times in ms.
-        config: The same, as you write them in the system's flags or configuration file.
+        config: The settings as you write them in the system's flags or configuration file.
         failover_median_ms: The median time from a crash of the leader to the next leader.
         failover_p99_ms: The 99th percentile of that time.
         needless_per_month: How often in 30 days a leader loses its role without having crashed.
-        needless_by_cause: That number, split into "network", "disk", "pause" and "api".
-        needless_with_heavy_tails: That number if the unmeasured tails follow a power law.
+        needless_by_cause: `needless_per_month`, split into "network", "disk", "pause" and "api".
+        needless_with_heavy_tails: `needless_per_month` if delays beyond the measured percentiles
+            follow a power law.
         messages_per_minute: The messages of an idle cluster, including replies.
         writes_per_minute: For Kubernetes, the writes to the lease.
-        objection: Why the setting is not recommended whatever its costs, or an empty text.
+        objection: Why the setting is not recommended regardless of its costs, or "".
     """
 
     setting: dict[str, int]
@@ -66,7 +67,7 @@ class Row:
 
 
 def _fastest(rows: list[Row]) -> Row | None:
-    """Returns the row with the fewest needless changes among those within 10% of the fastest."""
+    """Returns the most stable row among those whose failover is within 10% of the fastest."""
     best = min((row.failover_median_ms.value for row in rows), default=0)
     close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
     return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
@@ -87,7 +88,7 @@ class Advice:
         rows: The settings that were tried, with their costs.
         tolerated_per_month: The number of needless leader changes a month that is acceptable.
         assumptions: What the numbers rest on, as sentences.
-        warnings: What the metrics say against trusting the numbers.
+        warnings: Reasons, found in the metrics, to distrust the numbers.
     """
 
     system: str
@@ -109,11 +110,15 @@ class Advice:
 
     @property
     def recommended(self) -> Row | None:
-        """The fastest setting whose needless changes are tolerable at their upper estimate."""
+        """The setting with the fastest failover among those that are stable enough, or None.
+
+        A setting is stable enough if the upper estimate of its needless leader changes is at most
+        `tolerated_per_month`.
+        """
         return _fastest(self._stable)
 
     def label(self, row: Row) -> str:
-        """A row's settings in short, such as "100/1000"."""
+        """Returns the values of a row's settings as a short label, such as "100/1000"."""
         return "/".join(SYSTEMS[self.system].values(row.setting))
 
     @property

@@ -20,7 +20,8 @@ class Model:
         protocol: The protocol to simulate.
         interval_ms: The time between heartbeats or renewals.
         leader_timeout_ms: How long a leader carries on without an answer.
-        longest_ms: A leader that is silent for this long is certain to be challenged.
+        longest_ms: The silence of a leader after which another member is certain to run for
+            election.
         replication_ms: The mean time between the empty appends of an idle hashicorp/raft.
         objection: Why these settings must not be recommended, if there is a reason.
     """
@@ -35,14 +36,14 @@ class Model:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class System:
-    """A product and its settings.
+    """A real product, such as etcd, with its timeout settings and the way to simulate them.
 
     Attributes:
         title: The product's name.
         family: "etcd", "hashicorp", "zookeeper" or "kubernetes".
         default: Its default settings, with times in ms.
         choices: Sensible values for these settings, from the shortest timeout to the longest.
-        template: How an operator writes the settings.
+        template: A format string that writes the settings as flags or configuration.
         model: Creates the model from the number of members and the settings.
         caveats: What the operator should know about the model.
     """
@@ -73,7 +74,8 @@ class System:
 
 def _etcd(members: int, heartbeat: int, election: int) -> Model:
     whole_number("heartbeat-interval", heartbeat, 1, 10_000)
-    whole_number("election-timeout", election, 5 * heartbeat, 50_000)  # etcd's own limits
+    # etcd itself requires a timeout of at least five heartbeat intervals and at most 50 s.
+    whole_number("election-timeout", election, 5 * heartbeat, 50_000)
     timeout = election // heartbeat * heartbeat
     protocol = presets["etcd"].make(
         members,
@@ -98,8 +100,8 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    # An idle leader sends an append after 1 to 2 CommitTimeouts of 50 ms. Only Nomad applies the
-    # multiplier to that timeout.
+    # An idle leader sends an empty append every 50 to 100 ms (one to two CommitTimeouts), so every
+    # 75 ms on average. Only Nomad applies the multiplier to that timeout.
     return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 
@@ -128,7 +130,8 @@ def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
         request_timeout_ms=max(1000, deadline / 2),
     )
     objection = ""
-    if deadline + retry >= lease // 1000 * 1000:  # the record holds whole seconds
+    # The Kubernetes lease stores its duration in whole seconds, so round the duration down.
+    if deadline + retry >= lease // 1000 * 1000:
         objection = "allows two leaders unless leaseDuration exceeds renewDeadline + retryPeriod"
     return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)
 
