@@ -18,13 +18,15 @@ _KINDS = ("VoteRequest", "VoteReply", *FROM_LEADER, "AppendReply", "HeartbeatRep
 
 
 class Excerpt:
-    """A part of a record as a trace, with events 1 ms apart because real times may be skewed.
+    """A part of a recorded run, converted to a trace that can be plotted.
+
+    The events are placed 1 ms apart, because the servers' own timestamps may be skewed.
 
     Args:
         record: The whole record.
         marked: The lines that must be shown. If there are none, the end of the record is shown.
-        line: The line that is refused, if any.
-        reason: Why it is refused.
+        line: The line that breaks a rule, if any.
+        reason: The explanation of that violation.
         size: How many events to show before each marked line.
 
     Attributes:
@@ -47,7 +49,8 @@ class Excerpt:
         self._rows = Recorder("raft", len(names), {"server": "Raft"}, messages=_KINDS, names=names)
         self._sent: dict[Message, tuple[int, int]] = {}
         self._arrivals = {e.message: e.line for e in self.shown if e.kind == "receive"}
-        # A server whose lines are missing was presumably running.
+        # Start every server as a follower, because a server that has no lines in the record was
+        # presumably running.
         views = dict.fromkeys(self.servers, ("follower", 0, NOBODY))
         now = 0
         for place, (e, view) in enumerate(events[: ends[-1] + 1]):
@@ -56,7 +59,7 @@ class Excerpt:
                 now += _MS
                 self._add(now, e, view)
                 if e.line == line:
-                    # the debugger's log pane is narrow
+                    # Wrap the explanation, because the debugger's log pane is narrow.
                     for i, part in enumerate(textwrap.wrap(reason, 48)):
                         kind = "note" if i else "violation"
                         self._rows.add(now, kind, node=self._nodes[e.server], text=part)
@@ -65,7 +68,7 @@ class Excerpt:
         self.trace = self._rows.trace(now + 2 * _MS)
 
     def steps(self) -> dict[int, int]:
-        """The trace's event number for each marked line."""
+        """Maps each marked line of the record to the number of its event in the trace."""
         columns = self.trace.columns
         return {
             e.line: int(columns["step"][columns["time_ns"] <= place * _MS][-1])
@@ -74,7 +77,7 @@ class Excerpt:
         }
 
     def _show(self, now: int, views: dict[str, _View]) -> None:
-        """Writes the pending changes of role and term to the trace, also of skipped events."""
+        """Writes the roles and terms in ``views`` to the trace, and then empties ``views``."""
         for server, (role, term, leader) in views.items():
             node = self._nodes[server]
             self._rows.view(now, node, role, self._nodes.get(leader, 0), min(term, 2**63 - 1))

@@ -1,4 +1,4 @@
-"""The space-time diagram around a refused event."""
+"""Draws a space-time diagram of the events around a violation of Raft's rules."""
 
 from __future__ import annotations
 

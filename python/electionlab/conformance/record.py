@@ -1,4 +1,4 @@
-"""A recorded run, in the form that all readers produce."""
+"""The data types that describe a recorded Raft run, whichever file format it was read from."""
 
 from __future__ import annotations
 
@@ -7,19 +7,20 @@ import dataclasses
 import functools
 from typing import Any, NamedTuple
 
-#: The voters, and the outgoing voters during a joint change.
+#: A configuration as (voters, outgoing voters). The second part is empty except during a
+#: joint-consensus change.
 Voters = tuple[tuple[str, ...], tuple[str, ...]]
 #: The vote of a server that has not voted.
 NOBODY = ""
 
 
 class Log(NamedTuple):
-    """The terms of a log's entries. A prefix shares its tuples with the whole log.
+    """A Raft log, reduced to the terms of its entries and stored as runs of equal terms.
 
     Attributes:
         last: The index of the last entry.
-        starts: The first index of each stretch of entries with the same term.
-        terms: The term of each stretch, or None if the record does not reveal it.
+        starts: The first index of each run of entries with the same term.
+        terms: The term of each run, or None if the record does not reveal it.
         changes: The index and the new voters of each change of members.
     """
 
@@ -40,7 +41,7 @@ class Log(NamedTuple):
         return Log(last, self.starts, self.terms, changes)
 
     def extended(self, last: int, term: int | None) -> Log:
-        """The log with entries of one term appended, up to the index ``last``."""
+        """Returns a copy of the log with entries of ``term`` appended up to the index ``last``."""
         kept = bisect.bisect(self.starts, self.last)
         starts, terms = self.starts[:kept], self.terms[:kept]
         if terms[-1] != term:
@@ -74,16 +75,17 @@ class Entry(NamedTuple):
 
 
 class Message(NamedTuple):
-    """A message, named as in `electionlab.RaftLog`. A field is None if the record omits it.
+    """A Raft message in a recorded run. A field is None if the record omits it.
 
     Attributes:
-        kind: VoteRequest, VoteReply, AppendReply, HeartbeatReply, or one of `FROM_LEADER`.
+        kind: VoteRequest, VoteReply, AppendReply, HeartbeatReply, or one of `FROM_LEADER`. The
+            names are those of `electionlab.RaftLog`.
         ok: Whether a reply says yes.
         at: The index of the candidate's last entry, of the entry before the new ones, or of the
             last acknowledged entry.
         at_term: The term of that entry.
         entries: The number of entries. A snapshot has all entries from the start of the log.
-        number: Tells equal messages apart, if the record numbers them.
+        number: An id that distinguishes identical messages, if the record has one.
     """
 
     kind: str
@@ -115,7 +117,7 @@ class RaftEvent:
             "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
             the others), "answer" (to any read), "broken" (the simulator reports a violation),
             "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
-        time: Only orders the events in plots.
+        time: The event's timestamp, which is used only to order events in plots.
         last: The index of the server's last entry.
         durable: Whether the message leaves only after the sender's state is on its disk.
         detail: For a change, the new voters. For a discard, the first index. For an apply, the
@@ -155,7 +157,7 @@ class RaftEvent:
 
 
 class Disk(NamedTuple):
-    """A server's persistent state, and the line at which it was reached."""
+    """A server's persistent state, and the line of the record at which the server reached it."""
 
     term: int = 0
     vote: str = NOBODY
@@ -178,7 +180,8 @@ class Record:
         disks: The initial disks, unless the events show them.
         leader: The server that leads from the start.
         commit: The initial commit index.
-        doubt: The line from which on a broken rule may not be the servers' fault, and why.
+        doubt: If violations from some line on may not be the servers' fault, that line and the
+            reason. Otherwise None.
     """
 
     format: str
@@ -197,12 +200,15 @@ class Record:
 
     @functools.cached_property
     def first_term(self) -> int:
-        """The last term that needs no election. etcd bootstraps a cluster in term 1."""
+        """The highest term that can exist without an election.
+
+        It is the highest initial term, and at least 1 because etcd bootstraps a cluster in term 1.
+        """
         return max([1, *(disk.term for disk in self.disks.values())])
 
 
 def number(fields: dict[str, Any], name: str) -> int | None:
-    """Reads an optional term, index or time.
+    """Returns the whole number in the field ``name``, or None if the field is absent.
 
     Raises:
         ValueError: The field is present, but is not a whole number in range.

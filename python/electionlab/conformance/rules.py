@@ -1,4 +1,4 @@
-"""The rules that a run can break, and the violations that the replay and the search both report."""
+"""The Raft rules that a recorded run can break, and the messages that describe violations."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
-#: Maps each rule to the invariant that it protects, as the checker and the museum name it.
+#: Maps each rule to the invariant that it protects, or to None. The invariants have the same names
+#: as in the model checker.
 RULES = {
     "term_never_decreases": "one_leader_per_epoch",
     "terms_come_from_elections": "one_leader_per_epoch",
@@ -62,15 +63,15 @@ class BrokenRuleError(Exception):
 
 
 class OutOfStepsError(Exception):
-    """The search has used up its `StepLimit`."""
+    """Raised when a search has used up the steps that its `StepLimit` allows."""
 
 
 class StepLimit:
     """Limits a search by steps rather than by time, so that all machines give the same verdict."""
 
-    #: The number of steps that one pass over one event costs.
+    #: The number of steps charged each time the search processes one event.
     PER_EVENT = 10
-    #: The steps that every record gets, in addition to those for its events.
+    #: The number of steps that every search may take, on top of an allowance per event.
     BASE = 3_000_000
 
     def __init__(self, events: int) -> None:
@@ -84,7 +85,7 @@ class StepLimit:
             raise OutOfStepsError
 
     def spend_once(self, question: object, steps: int) -> None:
-        """Uses up steps only the first time that a question is asked, as answers are cached."""
+        """Charges steps for a query only the first time, because its answer is then cached."""
         if question not in self._paid:
             self._paid.add(question)
             self.spend(steps)
@@ -156,7 +157,10 @@ def second_leader(term: int, first: str, line: int) -> BrokenRuleError:
 
 
 def stale_log(to: str, theirs: tuple[int, int], own: tuple[int, int], line: int) -> BrokenRuleError:
-    """Returns the violation for a vote for an outdated log. Logs are given as (term, index)."""
+    """Returns the violation for a vote given to a candidate whose log is behind the voter's.
+
+    ``theirs`` and ``own`` are the (term, index) of the candidate's and the voter's last entry.
+    """
     description = (
         f"votes for server {to}, whose log ends with entry {theirs[1]} of term {theirs[0]}, "
         f"although its own log reaches entry {own[1]} of term {own[0]}"

@@ -1,4 +1,4 @@
-"""Implements `conform`, which reads a record, replays or searches it, and returns the verdict."""
+"""Implements `conform`, which checks a recorded run against Raft's rules."""
 
 from __future__ import annotations
 
@@ -38,9 +38,11 @@ MISSING = {
     "restarts": "any event may be missing, even a restart",
 }
 _MAX_BYTES = 256_000_000
-#: A violation within this many lines before the first sign of a gap may be due to that gap.
+#: A violation at most this many lines before the first sign of missing lines is not trusted,
+#: because the missing lines may have caused it.
 _NEAR = 200
-#: The rules that a few missing lines can appear to break before the gap itself is noticed.
+#: The rules that can seem to be broken when a few lines are missing, even before the record shows
+#: any other sign of the missing lines.
 _LIKE_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
@@ -50,7 +52,7 @@ _LIKE_GAPS = (
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Conformance:
-    """Whether Raft allows a recorded run.
+    """The result of `conform`, which says whether Raft allows a recorded run.
 
     Attributes:
         verdict: "valid", "invalid" or "unknown".
@@ -64,7 +66,7 @@ class Conformance:
         events: The number of events in the record.
         format: "etcd", "electionlab" or "text".
         missing: What the record was allowed to leave out; see `conform`.
-        assumption: The same in words.
+        assumption: The meaning of `missing`, as a sentence.
     """
 
     verdict: Literal["valid", "invalid", "unknown"]
@@ -104,11 +106,14 @@ class Conformance:
 
     @property
     def trace(self) -> ObservedTrace:
-        """Up to 2,000 events that lead to the verdict, one per millisecond."""
+        """A trace of the events that lead to the verdict, placed one millisecond apart.
+
+        It has up to 2,000 events before each line of `evidence`.
+        """
         return self._excerpt(2000).trace
 
     def plot(self, *, ax: Axes | None = None, events: int = 24, size: Size | None = None) -> Axes:
-        """Draws a space-time diagram around the refused event, or else of the end of the run.
+        """Draws a space-time diagram of the violation, or of the run's end if there is none.
 
         Args:
             ax: Axes to draw on, or None for a new figure.
@@ -121,7 +126,7 @@ class Conformance:
         return plot_excerpt(excerpt, self._headline, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
-        """Writes a debugger page of `trace`, which opens at the refused event."""
+        """Writes `trace` as an HTML debugger page that opens at the event that breaks a rule."""
         excerpt = self._excerpt(2000)
         bookmarks = {
             f"Line {n}: {self.sentence if n == self.line else 'the earlier event'}.": step
@@ -195,7 +200,8 @@ def conform(
 
 
 def _in_utf8(data: bytes) -> bytes:
-    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):  # PowerShell writes redirected output as UTF-16
+    # Convert UTF-16, which PowerShell uses for redirected output.
+    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
         return data.decode("utf-16", errors="replace").encode()
     return data.removeprefix(b"\xef\xbb\xbf")
 
@@ -214,7 +220,7 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
 
 
 class _Finding(NamedTuple):
-    """The result of a replay or a search, under the assumption that ``missing`` names.
+    """The result of checking a record, assuming that it omits only what ``missing`` allows.
 
     Attributes:
         doubt: A reason why there is no verdict, even if a rule seems to be broken.
@@ -259,7 +265,7 @@ def _search(record: Record, missing: str) -> _Finding:
 
 
 def _violation_before_gap(record: Record) -> _Finding | None:
-    """Looks for a violation before the trace's first sign of a gap.
+    """Replays the trace up to the first sign of missing lines, and returns any violation there.
 
     A real violation can make later lines look as if something were missing.
     """
@@ -277,7 +283,8 @@ def _find(record: Record, asked: str | None) -> _Finding:
     missing = asked or record.missing
     if obstacle := _obstacle(record):
         return _Finding(missing, doubt=obstacle)
-    # Unlike electionlab's traces, those of etcd do not say whether they are complete.
+    # An etcd trace does not say whether it is complete, so that is only a guess unless the caller
+    # has stated it.
     guessed = asked is None and record.format == "etcd"
     if guessed and (found := _violation_before_gap(record)):
         return found
@@ -298,7 +305,8 @@ def _obstacle(record: Record) -> str:
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        # The header of an electionlab trace already describes a valid initial state.
+        # An electionlab trace can be judged even without such events, because its header describes
+        # a valid initial state.
         if not record.disks:
             return "no event shows a term, a vote or an entry"
     return ""

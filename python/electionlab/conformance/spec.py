@@ -1,4 +1,4 @@
-"""Asks the engine's Raft what a server may do.
+"""Decides what a Raft server may do by running the engine's own Raft on small examples.
 
 Each question puts one node of an `electionlab.RaftLog` cluster into a state, gives it one input and
 looks at the result, or at the invariants that the engine finds broken. Raft's rules only compare
@@ -40,7 +40,7 @@ def _entries(terms: Iterable[int]) -> list[dict[str, int]]:
 
 
 def _rank(value: int, own: int) -> int:
-    """Returns 1, 2 or 3 for a value that is below, equal to or above the server's own."""
+    """Returns 1, 2 or 3 if ``value`` is below, equal to or above ``own``, respectively."""
     return 2 + (value > own) - (value < own)
 
 
@@ -82,7 +82,7 @@ def _grants(vote: int, last_term: int, last: int) -> bool:
 
 
 def grants_after(vote: str, candidate: str) -> bool:
-    """Whether a server's earlier vote in a term lets it vote for a candidate."""
+    """Whether a server that has cast ``vote`` in a term may still vote for ``candidate`` in it."""
     return _grants(0 if vote == NOBODY else 2 if vote == candidate else 3, 2, 2)
 
 
@@ -117,8 +117,8 @@ def _appends(
 def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
     """Returns a follower's state after its leader's message, or None if it rejects the message.
 
-    One entry in the question stands for all entries between two indexes that matter. Its term is 2
-    if it is the same as the leader's, and 1 if not.
+    To keep the simulated log short, each stretch of entries between two relevant indexes becomes a
+    single entry. That entry has term 2 if it matches the leader's log, and term 1 otherwise.
     """
     previous, commit = message.at or 0, message.commit or 0
     end = previous + message.entries
@@ -140,7 +140,7 @@ def _moves_commit(commit: int) -> bool:
 
 
 def moves_commit(own: int, commit: int) -> bool:
-    """Whether a follower takes over its leader's commit index."""
+    """Whether a follower with the commit index ``own`` adopts its leader's index ``commit``."""
     return _moves_commit(_rank(commit, own))
 
 
@@ -167,18 +167,21 @@ def may_share_term() -> bool:
 
 
 def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
-    """Whether a server may lead ``term`` with or without an entry committed in ``commit_term``."""
+    """Whether a server may lead ``term``, given an entry that was committed in ``commit_term``.
+
+    ``has_entry`` says whether the server's log contains that entry.
+    """
     leader = "leader", _rank(term, commit_term), (1,) * has_entry, 0
     return _holds("leader_completeness", ("follower", 2, (1,), 1), leader)
 
 
 def may_both_commit(same: bool) -> bool:
-    """Whether two servers may commit the same entry, or different entries, at one index."""
+    """Whether two servers may both commit at one index, given whether their entries are equal."""
     return _holds("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
 
 
 def may_commit(commit: int, last: int) -> bool:
-    """Whether a server may have a commit index, given the length of its log."""
+    """Whether a server whose log ends at index ``last`` may have the commit index ``commit``."""
     return _holds("no_committed_entry_lost", ("follower", 2, (2, 2), _rank(commit, last)))
 
 
@@ -212,7 +215,7 @@ def answers_read(established: bool) -> bool:
 
 
 class Quorums(NamedTuple):
-    """Asks the engine those questions about elections and commits that depend on the membership."""
+    """Decides whether a set of servers can elect or commit, by running the engine's Raft."""
 
     servers: tuple[str, ...]
     quorum: str
@@ -230,10 +233,14 @@ class Quorums(NamedTuple):
         return {"voters": new, "old_voters": old}
 
     def _prepared(self, server: str, voters: Voters, **state: Any) -> tuple[Cluster, int, int]:
-        """Returns a cluster, the server's node, and another node that can send to it."""
+        """Builds a cluster in which ``server`` has these voters and the given state.
+
+        Returns the cluster, the server's node number, and the number of another node.
+        """
         node, nodes = self._id(server), max(len(self.servers), 2)
         quorum = json.loads(self.quorum) if len(self.servers) > 1 else "majority"
-        # The quorum was validated for the voters, which may be fewer than all nodes.
+        # Skip the check that quorums overlap. The quorum was already validated for the voters, but
+        # this cluster may have more nodes than voters.
         if isinstance(quorum, dict):
             quorum["unsafe"] = True
         state.setdefault("configurations", [{"members": self._members(voters)}])
@@ -252,7 +259,9 @@ class Quorums(NamedTuple):
         """Whether a candidate becomes leader once these servers have granted their votes."""
         cluster, node, other = self._prepared(server, voters)
         _deliver(cluster, "TimeoutNow", other, node, term=2)
-        if cluster.node(node).role == "follower":  # a server may run while it is being removed
+        # A server that is being removed may still be a candidate, although the engine would not
+        # start its election. Make it a candidate directly.
+        if cluster.node(node).role == "follower":
             cluster.set_state(node, role="candidate", current_term=3)
         for voter in sorted(granted - {server}):
             _deliver(cluster, "VoteReply", self._id(voter), node, term=3, granted=True)
@@ -260,7 +269,9 @@ class Quorums(NamedTuple):
 
     @_cached
     def commits(self, server: str, voters: Voters, matched: tuple[int, ...]) -> int:
-        """Returns a leader's commit index for a log with one old entry and one of its own term.
+        """Returns how many entries a leader commits, given what each server has acknowledged.
+
+        The leader's log has two entries: one from an earlier term, and then one from its own term.
 
         Args:
             server: The leader.

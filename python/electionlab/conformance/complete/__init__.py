@@ -1,1 +1,1 @@
-"""Judges a complete record by replaying it event by event."""
+"""Checks a recorded Raft run that has no missing events, by replaying it event by event."""

@@ -1,4 +1,4 @@
-"""Judges a complete record by reconstructing each server's state, event by event.
+"""Checks a complete record of a Raft run by reconstructing the servers' states event by event.
 
 A server may always do less than the model. It may ignore a message, refuse a request, step down or
 commit late. A violation is reported only if it does something that the model would not do in the
@@ -27,7 +27,11 @@ from electionlab.conformance.rules import BrokenRuleError, at, listed, no_quorum
 
 
 class _Request(NamedTuple):
-    """The request that a server is handling, with the sender's log and its own log at that time."""
+    """The request that a server is handling, with both servers' logs.
+
+    ``senders`` is the sender's log when it sent the request. ``own`` and ``commit`` are the
+    receiver's log and commit index when the request arrived.
+    """
 
     message: Message
     line: int
@@ -45,20 +49,22 @@ class _Server:
     log: Log = dataclasses.field(default_factory=Log)
     role: str = "follower"
     commit: int = 0
-    #: An upper bound for the commit index after a restart, which electionlab's traces do not show.
+    #: An upper bound for the server's commit index after a restart. It is needed because
+    #: electionlab's traces do not show the restored value.
     restored_commit: int = 0
     shown_voters: Voters | None = None
     term_line: int = 0
-    # the line of its vote in each term
+    # For each term, the line of the record at which this server voted.
     votes: dict[int, int] = dataclasses.field(default_factory=dict)
-    # the state saved by the write at each line
+    # The state that each disk write saves, keyed by the write's line in the record.
     writes: dict[int, Disk] = dataclasses.field(default_factory=dict)
     request: _Request | None = None
     granted: set[str] = dataclasses.field(default_factory=set)
     # Positive replies that were sent to this server but have not arrived.
     in_flight: set[Message] = dataclasses.field(default_factory=set)
-    #: The leader's state: the term that it led, the index of its first own entry, the index of its
-    #: latest membership change, and the highest index that each server has acknowledged.
+    #: The next four fields describe the server as leader. `led` is the term that it led, and
+    #: `first_own` is the index of its first entry in that term. `change` is the index of its latest
+    #: membership change, and `matched` is the highest index that each server has acknowledged.
     led: int | None = None
     first_own: int = 0
     change: int = 0
@@ -77,14 +83,14 @@ class _Server:
 
 
 class Replay:
-    """Judges the events of a complete record, which must be in their true order.
+    """Checks the events of a complete record against Raft's rules, in the order they happened.
 
     Args:
-        record: The record that has these events.
+        record: The record that the events come from.
         lenient: Whether a reply may have arrived, or been repeated, without a line that says so.
 
     Attributes:
-        excused: The violations that were dropped for this reason.
+        excused: The violations that lenient mode ignored, because a missing line may explain them.
     """
 
     def __init__(self, record: Record, lenient: bool) -> None:
@@ -94,8 +100,8 @@ class Replay:
         self._servers: dict[str, _Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
-        #: The leader's term, the committed log and the event, for each time that the committed log
-        #: grew.
+        #: One entry for each time that the committed log grew: (the committing server's term, the
+        #: committed log, the event).
         self._commits: list[tuple[int, Log, RaftEvent]] = []
         self._highest_term = record.first_term
         for name, disk in record.disks.items():
@@ -112,7 +118,7 @@ class Replay:
         return s
 
     def judge(self, e: RaftEvent) -> None:
-        """Raises `BrokenRuleError` if no allowed run continues with this event."""
+        """Applies one event, and raises `BrokenRuleError` if Raft does not allow it here."""
         s = self._servers.get(e.server)
         if s is None:
             if e.term is None:
@@ -153,8 +159,9 @@ class Replay:
             description = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
         runs = e.role != "follower"
-        # A follower may learn any existing term from a message that records leave out, such as a
-        # refused PreVote.
+        # A follower may enter any term that already exists, because it may have learned of the term
+        # from an unrecorded message, such as a refused PreVote. Only a candidate may create the
+        # next term.
         if term - runs > self._highest_term:
             description = (
                 f"enters term {term}, but no election has gone beyond term {self._highest_term}"
@@ -222,7 +229,10 @@ class Replay:
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
     def _needs_quorum(self, s: _Server, e: RaftEvent, count: Callable[[], None]) -> None:
-        """Runs the quorum check ``count``. Lenient mode retries it with the replies in flight."""
+        """Calls ``count``, which raises `BrokenRuleError` if the server lacks a quorum.
+
+        In lenient mode, a failed check is repeated as if all replies in flight had arrived.
+        """
         try:
             count()
         except BrokenRuleError as broken:
@@ -263,7 +273,7 @@ class Replay:
         return BrokenRuleError(rule, description, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
-        """Applies to the server's log the leader's message that it is handling, if there is one."""
+        """If the server is handling a message from its leader, applies that message to its log."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
@@ -283,7 +293,9 @@ class Replay:
             raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
         if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
-            log = leaders.prefix(end)  # entries of unknown terms may have been in conflict
+            # The terms of these entries are unknown, so they may have conflicted with the leader's.
+            # The recorded length fits that case, so adopt the leader's log.
+            log = leaders.prefix(end)
         if log != s.log:
             s.log = log
             s.changed(e.line)
@@ -360,7 +372,8 @@ class Replay:
             raise rules.false_message(m, claim)
         if m.ok and m.receiver in self._servers:
             self._servers[m.receiver].in_flight.add(m)
-        # If equal messages are queued, an arrival proves only that the first one could leave.
+        # If the server sends the same message several times, keep only the first copy, because an
+        # arrival proves only that the earliest copy has left.
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
@@ -381,8 +394,8 @@ class Replay:
             raise BrokenRuleError("newer_term_adopted", description, asked.line)
         if m.ok and m.kind == "VoteReply":
             self._grant(s, e, m.receiver)
-        # Committed entries match those of every later leader, so etcd acknowledges them without
-        # comparing.
+        # Check an acknowledgement only if it goes beyond the commit index. Committed entries match
+        # those of every later leader, so etcd acknowledges them without comparing.
         elif (
             m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
         ):
@@ -407,7 +420,8 @@ class Replay:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
             s.restored_commit = max(s.restored_commit, s.commit)
         elif e.last is not None:
-            # An application may install a snapshot without telling the library.
+            # An application may install a snapshot without telling the Raft library. So if no
+            # earlier log has this length, assume entries of unknown terms.
             log = s.storage.find_log(e.last) or Log().extended(e.last, None)
         if term is not None:
             s.storage.restore_vote(term, vote, e.line)
@@ -449,7 +463,8 @@ class Replay:
             raise BrokenRuleError("read_after_own_commit", description)
 
     def _change(self, s: _Server, e: RaftEvent) -> None:
-        # In etcd a change takes effect when it is applied, so it need not wait for the no-op.
+        # In etcd, a membership change takes effect only when it is applied, so the leader may begin
+        # one before it has committed an entry of its own term.
         on_apply = self._record.voters is None
         before, changing = self._voters(s), s.change > s.commit
         reason = ""
@@ -460,7 +475,9 @@ class Replay:
             reason = f"from {listed(before[0])} to {listed(e.detail[0])} in a single step"
         if reason:
             raise BrokenRuleError("one_configuration_at_a_time", f"changes the members {reason}")
-        s.change = s.log.last + on_apply  # etcd records the change before it appends the entry
+        # etcd records the change before it appends the entry, so the entry's index is one past the
+        # end of the log.
+        s.change = s.log.last + on_apply
         if not on_apply:
             s.log = s.log._replace(changes=(*s.log.changes, (s.change, e.detail)))
             s.changed(e.line)

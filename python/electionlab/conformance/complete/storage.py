@@ -16,12 +16,13 @@ from electionlab.conformance.rules import BrokenRuleError, at
 
 @dataclasses.dataclass(slots=True)
 class Queued:
-    """An outgoing message, with the state that its sender must store before the message may leave.
+    """An outgoing message that may have to wait until its sender's state is on disk.
 
     Attributes:
-        log: The sender's log at that moment.
+        log: The sender's log when it queued the message.
         needs: The position in `Storage.states` that must be stored before the message leaves.
-        lost: If a restart has undone that state: the rule, what was lost, and the restart's line.
+        lost: If a restart has lost that state, (the rule that an arrival would break, what was
+            lost, the restart's line). Otherwise None.
     """
 
     line: int
@@ -31,7 +32,7 @@ class Queued:
 
 
 class Storage:
-    """The states that one server has been in, and how many of them are certainly stored."""
+    """The history of one server's term, vote and log, and how much of it is certainly on disk."""
 
     def __init__(self, first: Disk) -> None:
         self.states = [first]
@@ -75,7 +76,7 @@ class Storage:
         return logs[0].prefix(shared).extended(last, None)
 
     def restore_log(self, log: Log, line: int) -> None:
-        """Checks that a restored log has every stored entry that no leader has replaced."""
+        """Checks that a restart kept every stored entry, except those that a leader replaced."""
         kept, later = self.states[-1].log.last, self.states[-1].log
         losses = {}
         for place in range(len(self.states) - 1, self._stored - 1, -1):

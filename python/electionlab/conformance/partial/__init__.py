@@ -1,1 +1,1 @@
-"""Judges a record with gaps by searching for a run that explains it."""
+"""Checks a Raft run whose record lacks events, by searching for a valid run that fits it."""

@@ -1,4 +1,4 @@
-"""Collects what is certain about a record with gaps, and checks each server's own sequence.
+"""Collects the certain facts in an incomplete record, and checks each server's own lines.
 
 Only the order of each server's own lines counts, so the servers' clocks may differ by any amount.
 """
@@ -32,7 +32,8 @@ class _Memory:
     term: tuple[int, int] = (0, 0)
     vote: tuple[str, int] = (NOBODY, 0)
     role: tuple[str, int] | None = None
-    # The log length that the server has had as leader, or has acknowledged, in this term.
+    # The number of entries that the server must keep in this term, because it had them as leader or
+    # acknowledged them, and the line that shows this.
     kept: tuple[int, int] = (0, 0)
     commit: int = 0
 
@@ -57,7 +58,7 @@ class Setting(NamedTuple):
         missing: What the record may leave out; see `electionlab.conform`.
         last_restart: By server, the line after which it cannot have restarted.
         supporters: The recorded votes, by term and candidate.
-        every_vote: Whether there are no other votes.
+        every_vote: Whether the record shows every vote that was cast.
         voters: The voters of all elections, if they are known.
     """
 
@@ -81,13 +82,15 @@ class Setting(NamedTuple):
             started.add(e.server)
         voters = record.voters if record.fixed else None
         every_vote = record.format == "text" and missing == "nothing"
-        if every_vote and not voters:  # further servers would only make a quorum larger
+        # Assume that the servers in the log are the only voters. This cannot cause a false
+        # violation, because further servers would only make the quorum larger.
+        if every_vote and not voters:
             voters = tuple(sorted(started)), ()
         return Setting(record, missing, restarts, supporters, every_vote, voters)
 
 
 class Facts:
-    """The votes, leaders and acknowledgements that some events prove, despite any gaps.
+    """The votes, leaders and acknowledgements that the events prove, even if others are missing.
 
     Attributes:
         final: The votes that no crash can have undone: the candidate and line, by term and voter.
@@ -123,24 +126,26 @@ class Facts:
                 raise
 
     def candidates_log(self, term: int, server: str) -> Entry | None:
-        """Returns a server's last log entry as candidate in a term, or None if uncertain."""
+        """Returns a server's last log entry as candidate in a term, or None if it is unknown."""
         ends, timeline = self._log_ends.get((term, server)), self.timelines[server]
         if not ends or len(ends) > 1 or term in timeline.repeated:
             return None
         if self._hidden_restarts and (term, server) not in self._asked:
-            return None  # the server may have crashed before its requests left, and run again
+            # No vote request is known to have arrived, so the server may have crashed and run again
+            # in this term with a different log.
+            return None
         inherited = timeline.campaigns[term].inherited
         return None if inherited and inherited[0] != ends[0].at else ends[0]
 
     def _forget(self, e: RaftEvent) -> None:
-        """Resets the server to its stored state if it may have restarted just before this event."""
+        """Resets a server's known state to what it had stored, if it may have just restarted."""
         memory, stored = self._memory[e.server], self._stored[e.server]
         if e.kind in ("crash", "restart"):
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
         elif self._hidden_restarts and memory.term != stored.term:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
-        # A server that is candidate or leader in its stored term cannot have restarted, because a
-        # restart makes it a follower.
+        # Assume that an unrecorded restart happened, unless the server is candidate or leader in
+        # its stored term. A restart would have made it a follower.
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
@@ -175,8 +180,9 @@ class Facts:
             return e.kind == "stored"
         if e.kind == "receive":
             return m.sender == e.server and m.term == e.term
-        # If messages are not numbered, the one that arrived could be an equal message that was sent
-        # after a restart.
+        # A message that arrived proves that its sender's state was stored, but only if messages are
+        # numbered. Otherwise the arrival could be an identical message that was sent after a
+        # restart.
         return m.number is not None and m in self._arrived
 
     def _message(self, e: RaftEvent, m: Message) -> None:
@@ -220,7 +226,9 @@ class Facts:
             if not spec.grants_after(first, to):
                 raise rules.second_vote(term, to, first, line).by(voter)
         if to != voter and self.setting.last_restart.get(to) == 0:
-            self.final[term].setdefault(to, (to, e.line))  # the candidate has voted for itself
+            # A candidate that never restarted keeps its vote for itself, so record that vote as
+            # final too.
+            self.final[term].setdefault(to, (to, e.line))
 
     def _leads(self, e: RaftEvent, server: str, term: int) -> None:
         first, line = self.leaders.setdefault(term, (server, e.line))

@@ -1,8 +1,9 @@
-"""Builds one history of entries that fits everything that a record says about logs.
+"""Reconstructs the leaders' logs so that they fit everything that a record says about entries.
 
 A leader's log is a prefix of an earlier leader's log, followed by entries of its own term. The logs
-therefore form a tree of terms. Each fact moves a term's branch to a later entry or limits where the
-term's own entries begin. There is no history if a branch has to start beyond that limit.
+therefore form a tree of terms. A fact either shows that a leader inherited at least some entries,
+or that it inherited at most some number of them. No history exists if these two bounds contradict
+each other.
 """
 
 from __future__ import annotations
@@ -33,8 +34,8 @@ class History:
         self._parent: dict[int, Entry] = {}
         #: For each term, its leader's last entry at the election, if that is known exactly.
         self._base: dict[int, Entry] = {}
-        #: For each term, the upper and lower bound on the number of entries that its leader
-        #: inherited, each with the line that shows it.
+        #: For each term, the most (`_most`) and the fewest (`_fewest`) entries that its leader can
+        #: have inherited from earlier terms. Each bound comes with the line that shows it.
         self._most: dict[int, tuple[int, int]] = {}
         self._fewest: dict[int, tuple[int, int]] = {}
         self._commits: dict[int, tuple[int, int]] = collections.defaultdict(lambda: (0, 0))
@@ -54,7 +55,7 @@ class History:
         return term in self._most and index > self._most[term][0]
 
     def newest(self, term: int, index: int, line: int = 0) -> Entry:
-        """The newest entry up to an index that the leader of a term is known to have."""
+        """Returns the last entry up to ``index`` that the leader of ``term`` is known to have."""
         while not self.is_own(term, index):
             self._budget.spend()
             if term not in self._parent:
@@ -63,7 +64,7 @@ class History:
         return Entry(term, index, line)
 
     def committed_term(self, term: int, index: int) -> int:
-        """Returns the lowest term that the entry can have if it is committed by ``term``."""
+        """Returns a lower bound on the term of entry ``index``, if it is committed by ``term``."""
         entry = self._newest_committed.get(term, _EMPTY)
         return self.newest(entry.term, min(index, entry.at)).term
 
@@ -115,7 +116,7 @@ class History:
             self.committed[term], self._newest_committed[term] = commit[0], entry
 
     def _has(self, term: int, entry: Entry) -> None:
-        """Records that a term's leader has an entry, as do the leaders that passed it on."""
+        """Records that a term's leader has an entry, and so do the earlier leaders it came from."""
         if entry.at == 0:
             return
         self._at_most(entry.term, entry.at - 1, entry.line)

@@ -1,9 +1,9 @@
 """Puts the servers' events into one order, and supplies the missing votes and acknowledgements.
 
 An event can be placed once its causes can have happened. For example, a leader's first event waits
-until a quorum of servers have each reached a gap in which they can vote for it. Placing an event
-never makes a cause impossible, so there is no need to backtrack. If every server has to wait, then
-no order and no choice of quorums explains the record.
+until a quorum of servers have each reached a point between their recorded events at which they can
+vote for it. Placing an event never makes a cause impossible, so there is no need to backtrack. If
+every server has to wait, then no order and no choice of quorums explains the record.
 """
 
 from __future__ import annotations
@@ -21,19 +21,21 @@ from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no
 
 
 class _Gap(NamedTuple):
-    """The line after which a server can have taken an unrecorded action.
+    """The place in a server's recorded lines where an unrecorded action, such as a vote, fits.
 
-    If ``possible`` is False, the line rules the action out instead.
+    The action can happen after ``line``. If ``possible`` is False, that line rules the action out
+    instead.
     """
 
     line: int
     possible: bool = True
 
 
-#: A generator that yields for as long as an event has to wait for its cause. Each value is the
-#: violation to report if the wait never ends.
+#: A generator that keeps yielding while an event waits for its cause. Each yielded value is the
+#: violation to report if the cause never happens.
 _Wait = Iterator[BrokenRuleError]
-#: A condition that an event waits for, as a method that returns a `_Wait` and its arguments.
+#: A condition that an event waits for, written as the tuple (method, *arguments). Calling the
+#: method returns a `_Wait`.
 _Cause = tuple[Any, ...]
 
 
@@ -41,7 +43,7 @@ class Schedule:
     """Searches for an order of all servers' events in which every cause precedes its effect.
 
     Attributes:
-        elections: Each election that needs unrecorded votes, as a sentence, by term.
+        elections: For each term whose election needs unrecorded votes, a sentence that names them.
     """
 
     def __init__(self, facts: Facts, history: History, budget: StepLimit) -> None:
@@ -49,21 +51,23 @@ class Schedule:
         self._record, self._timelines = facts.record, facts.timelines
         self._quorums = spec.Quorums.of(facts.record)
         self._fixed = facts.record.voters if facts.record.fixed else None
-        self._placed = dict.fromkeys(facts.record.servers, 0)  # each server's last placed line
-        self._line = 0  # the line of the event that is being placed
+        # For each server, the line of its last event that has been put in order.
+        self._placed = dict.fromkeys(facts.record.servers, 0)
+        # The line of the event that is being put in order.
+        self._line = 0
         self._happened: set[_Cause] = set()
         self._held = self._held_entries()
         self.elections: dict[int, str] = {}
 
     def complete(self) -> None:
-        """Places all events, or raises `BrokenRuleError`."""
+        """Puts all events in order, or raises `BrokenRuleError` if no valid order exists."""
         runs = {server: self._run(server) for server in self._placed}
         while runs:
             before = dict(self._placed)
             waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
             if waits and before == self._placed:
-                # Report the wait that is blocked by the latest line, as the other waits follow from
-                # it.
+                # No server can proceed. Report the violation that is blocked by the latest line,
+                # because the other servers are stuck as a result of it.
                 raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
             runs = {server: runs[server] for server in waits}
             self._budget.spend(len(runs))
@@ -81,7 +85,7 @@ class Schedule:
             self._placed[server] = e.line
 
     def _causes(self, e: RaftEvent) -> Iterator[_Cause]:
-        """Yields the conditions that must hold before an event can be placed."""
+        """Yields the conditions that must hold before this event can come next in the order."""
         m = e.message
         if e.term and e.role == "leader":
             yield self._elected, e.term
@@ -134,9 +138,10 @@ class Schedule:
     def _gather(
         self, gaps: Mapping[str, _Gap], enough: Callable[[frozenset[str]], object]
     ) -> Iterator[tuple[frozenset[str], int]]:
-        """Waits until enough servers have reached their gaps.
+        """Waits until enough servers are at a point where an unrecorded action is possible.
 
-        Until then, it yields the servers that are ready, and the last line that blocks another one.
+        ``gaps`` gives that point for each server. While it waits, this generator yields the servers
+        that are ready, and the latest line that blocks any other server.
         """
         while not enough(ready := self._ready(gaps)):
             yield ready, max((gap.line for s, gap in gaps.items() if s not in ready), default=0)
@@ -161,7 +166,8 @@ class Schedule:
         return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
 
     def _candidacy_gap(self, server: str, term: int) -> _Gap:
-        # A candidate may ask for votes before it has stored its own, so a crash can undo it.
+        # A candidate may ask for votes before it has stored its own vote, so a crash can erase its
+        # candidacy. A server that restarts may therefore have run at any time.
         restarts = self._timelines[server].last_restart
         return _Gap(0) if restarts else self._vote_gap(server, term, server)
 
@@ -189,7 +195,8 @@ class Schedule:
 
     def _compared_logs(self, e: RaftEvent, m: Message) -> _Wait:
         own = e.log_end
-        # The term of the voter's last entry is at least that of its last committed entry.
+        # The record omits the term of the voter's last entry. Use the term of its last committed
+        # entry, which is a lower bound.
         if own is None and e.last and e.commit:
             own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
         while refusal := self._refusal(m.sender, m.term, m.receiver, own):
@@ -213,11 +220,13 @@ class Schedule:
         count = bisect.bisect(held, (term,))
         if count and held[count - 1][1].at:
             since, entry = held[count - 1]
-            # Any leader that lacks the entry could have overwritten it.
+            # The voter is certain to still have the entry only if every leader since then had it
+            # too. A leader without the entry could have overwritten it.
             if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
                 yield entry
-        # Older entries that the voter shows later in this term count too. If the winner sent them,
-        # they cannot be newer than the winner's log.
+        # Also count an entry of an earlier term that the voter shows later in this term. Either the
+        # voter had it when it voted, or the winner sent it, in which case it is no newer than the
+        # winner's log.
         later = self._timelines[voter].holds.get(term)
         if later and later.term < term and self._leader(term) == to:
             yield later
@@ -236,7 +245,8 @@ class Schedule:
         leader, record = self._leader(term), self._record
         if leader and not (leader == record.leader and term == record.first_term):
             yield from self._won(term, leader)
-        # The record shows entries of this term, but not its leader.
+        # The record shows entries of this term but not its leader, so wait until any one server can
+        # have won the term.
         elif self._fixed and term > record.first_term:
             attempts = [self._won(term, server) for server in self._fixed[0]]
             while all(next(attempt, None) for attempt in attempts):
@@ -289,7 +299,8 @@ class Schedule:
 
     def _acknowledged(self, m: Message) -> _Wait:
         timeline, index = self._timelines[m.sender], m.at or 0
-        # A later leader may replace the entries that were not committed.
+        # The sender must keep acknowledged entries for the rest of this term. After that it must
+        # keep only the committed ones, because a later leader may replace the others.
         kept = min(index, self._history.committed.get(m.term, 0))
         line = max(timeline.lasts_in[m.term].last_below(index), timeline.lasts.last_below(kept))
         gap = self._gap_in(m.sender, m.term, line)
@@ -312,7 +323,7 @@ class Schedule:
         yield from self._replicated(term, index, None)
 
     def _replicated(self, term: int, index: int, shown: Voters | None) -> _Wait:
-        """Waits for a quorum that stores an entry by the end of a term, and never loses it."""
+        """Waits until a quorum can have stored an entry permanently by the end of ``term``."""
         voters, leader, gaps = shown or self._fixed, self._leader(term), {}
         if voters is None:
             return

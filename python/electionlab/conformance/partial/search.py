@@ -1,4 +1,4 @@
-"""Searches for a run that explains a record with gaps.
+"""Searches for a valid Raft run that fits a record with missing events.
 
 `facts` reads each server's own lines, `history` builds the leaders' logs, and `schedule` supplies
 the missing votes and acknowledgements and orders everything. Each step demands only what is true of
@@ -17,14 +17,17 @@ from electionlab.conformance.partial.schedule import Schedule
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
-#: Most contradictions involve only events within this distance of the one that reveals them.
+#: To narrow down a contradiction, first search only this many events before and after the event
+#: that revealed it. That is usually enough.
 _NEAR = 3000
 
 
 def explain(
     record: Record, events: Sequence[RaftEvent], missing: str, budget: StepLimit
 ) -> list[str]:
-    """Explains the events of one cluster, and returns the elections that it had to complete.
+    """Searches for a valid run that fits one cluster's events.
+
+    Returns a sentence for each election that needs votes that the record does not show.
 
     Raises:
         BrokenRuleError: There is no explanation. Its line ends the shortest part of the record
@@ -40,14 +43,15 @@ def explain(
 
 
 class _Search:
-    """Runs the search on slices of a record, to find the first event that has no explanation.
+    """Searches slices of a record, to find the first event that no valid Raft run explains.
 
     Any slice of a record is itself a record with gaps, so it can be searched on its own.
     """
 
     def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
-        self._end = len(events)  # the events before this index have no explanation
+        # The end of the shortest slice of events for which the search has failed so far.
+        self._end = len(events)
         self._broken: BrokenRuleError
         self.elections: list[str] = []
 
@@ -64,7 +68,7 @@ class _Search:
         return False
 
     def narrow(self) -> None:
-        """Bisects for the shortest prefix of the record that has no explanation."""
+        """Bisects for the shortest prefix of the record that no valid run explains."""
         while True:
             place = bisect.bisect(self._events, self._broken.line, key=lambda e: e.line)
             start = max(0, place - _NEAR)

@@ -14,12 +14,13 @@ from electionlab.conformance.record import Entry, RaftEvent, Voters
 
 
 class Series:
-    """The history of one number, such as a server's term, indexed for `last_below`."""
+    """The values that a number, such as a server's term, takes over the lines of a record."""
 
     __slots__ = ("_lines", "values")
 
     def __init__(self) -> None:
-        #: The values that are smaller than all later ones, so the list is sorted.
+        #: Only values that are smaller than all later ones are kept. The list is therefore sorted,
+        #: and `last_below` can bisect it.
         self.values: list[int] = []
         self._lines: list[int] = []
 
@@ -48,8 +49,8 @@ class Campaign:
         led: Its latest event as leader.
         inherited: The length of its log when it was elected, and the line that shows it.
         voters: The configurations under which it may have won, if the record reveals them.
-        rises: The higher commit indexes that it reaches as leader, by line, each with the voters
-            who were counted if these are known.
+        rises: For each line at which it raises its commit index as leader, the new index and the
+            voters that were counted (None if unknown).
     """
 
     ran: int = 0
@@ -61,7 +62,7 @@ class Campaign:
     rises: dict[int, tuple[int, Voters | None]] = dataclasses.field(default_factory=dict)
 
     def add(self, e: RaftEvent, last: int | None, commit: int | None) -> None:
-        """Notes an event that belongs to this campaign."""
+        """Records an event of this candidate or leader, with its log length and commit index."""
         electing = e.role == "candidate" or e.kind == "elected"
         if electing and last is not None:
             self.inherited = last, e.line
@@ -78,8 +79,9 @@ class Campaign:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
-        # The voters might have changed and changed back in between, but only if the leader had
-        # committed a new entry.
+        # The voters are the same before and after, but they could have changed and changed back in
+        # between. That needs a new entry, so trust them only if the commit covers no entry appended
+        # since the previous event.
         return e.voters if commit <= (before.last or 0) else None
 
 
@@ -94,8 +96,8 @@ class ServerTimeline:
         lasts_in: The length of its log during each term.
         votes: For each term, the last line that shows each vote, including `NOBODY`.
         holds: For each term, the last entry that it shows and that no crash can have lost.
-        repeated: The terms that it may have lost in a crash and then run for again. They have no
-            campaign, because its lines may describe either attempt.
+        repeated: The terms in which it may have run for election twice, with a crash in between.
+            They are left out of ``campaigns``, because their lines may describe either attempt.
     """
 
     def __init__(self, last_restart: float, hidden_restarts: bool) -> None:
@@ -107,9 +109,12 @@ class ServerTimeline:
         self.holds: dict[int, Entry] = {}
         self.campaigns: dict[int, Campaign] = collections.defaultdict(Campaign)
         self.repeated: set[int] = set()
-        # The terms that no crash can undo, each with the first line from which that holds.
+        # The terms that the server is known to have stored, each with the first line from which no
+        # crash can undo it.
         self._durable_terms = [(0, 0)]
-        self._unstored: list[int] = []  # the terms of campaigns that a crash could still undo
+        # The terms in which the server has run for election since its last restart. A crash may
+        # still undo them.
+        self._unstored: list[int] = []
         self._commits: dict[int, int] = {}  # the server's latest commit index in each term
         self._leading: int | None = None
 
@@ -119,7 +124,7 @@ class ServerTimeline:
         return later < len(self._durable_terms) and self._durable_terms[later][1] <= line
 
     def add(self, e: RaftEvent, vote: str | None, stored: bool) -> None:
-        """Notes the next event, the vote that it shows, and whether its state is on the disk."""
+        """Records the server's next event and its vote. ``stored`` says if its state is on disk."""
         self.events.append(e)
         falls = self.terms.change(e.term) < 0
         if e.kind in ("crash", "restart") or falls:
@@ -154,8 +159,8 @@ class ServerTimeline:
         campaign, commit, m = self.campaigns[term], e.commit, e.message
         sends = m and (e.kind, m.kind) == ("send", "AppendEntries")
         if commit is None and sends and m and m.commit is not None:
-            # An electionlab trace records a step's commit before the messages that the step queued
-            # earlier.
+            # An electionlab trace lists a commit before messages that were queued earlier in the
+            # same step. Such a message carries an old commit index, so take the higher of the two.
             commit = max(m.commit, self._commits.get(term, 0))
         again = campaign.led and (e.role == "candidate" or self._leading != term)
         if again or campaign.lasts.change(last) < 0 or campaign.commits.change(commit) < 0:

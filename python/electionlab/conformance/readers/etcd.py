@@ -29,16 +29,17 @@ _KINDS = {
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
 _EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
-#: The events that are the first to show that a log has grown.
+#: The etcd trace events in which a log may be longer than in the server's previous event, without
+#: any line being missing.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
-#: For each event that reacts to a reply, the kind of that reply and the events that the library
-#: writes just before.
+#: Maps each etcd trace event that a reply triggers to the kind of that reply, followed by the
+#: events that may directly precede it in a complete trace.
 _CAUSES = {
     "BecomeLeader": ("VoteReply", "ReceiveRequestVoteResponse"),
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
-#: A single wrong line can cause this many signs of a gap, so only more of them imply that restarts
-#: may be missing.
+#: One wrong line can produce up to this many signs of missing lines. Only if there are more signs
+#: does the reader assume that restarts may be missing too.
 _FEW_GAPS = 2
 
 
@@ -52,11 +53,14 @@ def read(lines: Iterable[bytes]) -> Record:
     for line, text in enumerate(lines, start=1):
         if b'"trace"' not in text or len(text) > MAX_TEXT:
             continue
-        start = max(0, text.find(b"{"))  # a log collector or "go test" may put text in front
+        # Skip any text that a log collector or "go test" has put in front of the JSON.
+        start = max(0, text.find(b"{"))
         try:
             row = json.loads(text[start:].decode(errors="replace"))
         except (ValueError, RecursionError):
-            if text.endswith(b"\n"):  # otherwise the process died while it wrote its last line
+            # A line without a newline is the last one, cut short when the process died, so it does
+            # not count as damage.
+            if text.endswith(b"\n"):
                 reader.gaps.append((line, "is damaged"))
             continue
         if isinstance(row, dict) and row.get("tag") == "trace":
@@ -124,7 +128,7 @@ class _Reader:
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, RaftEvent] = {}
-        # The request that each server is handling, and whether it must be answered.
+        # For each server, the request that it is handling and whether it must answer that request.
         self._unanswered: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
         self._sent: set[Message] = set()
@@ -194,7 +198,9 @@ class _Reader:
             needed = index, log_term, entries, commit
         elif kind == "AppendReply":
             m, needed = Message(*head, ok, index), (ok, index)
-        elif kind == "Heartbeat":  # the leader vouches that the logs match up to the commit index
+        elif kind == "Heartbeat":
+            # A heartbeat implies that the follower's log matches the leader's up to the commit
+            # index, so use that index as the message's position.
             m, needed = Message(*head, at=commit, commit=commit), (commit,)
         elif kind == "InstallSnapshot":
             m, needed = Message(*head, entries=entries or 0, commit=entries), (entries,)
@@ -203,12 +209,14 @@ class _Reader:
         elif kind == "VoteReply":
             m, needed = Message(*head, ok), (ok,)
             if sends and ok and other != e.server:
-                e.vote = None  # the answer is queued before the vote is set
+                # etcd queues the reply before it sets its vote, so the vote in this line is out of
+                # date.
+                e.vote = None
         else:
             m = Message(*head)
         e.kind, e.message = "send" if sends else "receive", m
-        # An application may send requests, and any message of a leader, before its write to disk
-        # ends.
+        # Only replies are certain to wait for the sender's disk write. An application may send
+        # requests, and a leader's messages to others, before the write ends.
         e.durable = kind in ("VoteReply", "AppendReply") and (
             e.role != "leader" or other == e.server
         )
@@ -217,7 +225,10 @@ class _Reader:
         return self._pair(e, m)
 
     def _pair(self, e: RaftEvent, m: Message) -> None:
-        """Matches receipts with sends and replies with requests, and notes any gaps."""
+        """Matches each receipt with its send and each reply with its request.
+
+        A message without its counterpart is recorded as a sign that lines are missing.
+        """
         if e.kind == "receive":
             if m not in self._sent:
                 self.gaps.append((e.line, "receives a message that no earlier line sends"))
@@ -238,7 +249,7 @@ class _Reader:
             (replies.add if e.kind == "send" else replies.discard)(m)
 
     def _answers(self, reply: Message, request: Message) -> bool:
-        """Whether a reply belongs to a request, rather than to one whose line is missing."""
+        """Whether the reply answers this request, and not another request whose line is missing."""
         votes = reply.kind == "VoteReply"
         if reply.receiver != request.sender or votes != (request.kind == "VoteRequest"):
             return False
@@ -247,12 +258,13 @@ class _Reader:
         return (votes, request.sender, request.receiver, reply.term) not in self._requests
 
     def _follow(self, e: RaftEvent, name: str, role: str | None) -> None:
-        """Detects restarts, and notes a gap if the state changes without a causing event."""
+        """Detects restarts, and treats unexplained state changes as signs of missing lines."""
         before, starting = self._previous.get(e.server), e.server in self._starting
         self._previous[e.server] = e
         loads = name == "ApplyConfChange" and e.term == 0 and (before is None or before.term != 0)
         if name == "InitState" or loads:
-            # The stored term and vote have not been loaded yet.
+            # The server is starting and has not yet loaded its term and vote from disk, so ignore
+            # the values in this line.
             e.kind, e.term, e.vote, e.commit = "restart", None, None, None
             self._starting.add(e.server)
             self._unanswered.pop(e.server, None)

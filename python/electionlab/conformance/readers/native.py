@@ -26,7 +26,8 @@ _NEEDED = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
-#: Rows do not show logs, but the handlers' notes tell what happens to them.
+#: Trace rows do not contain the servers' logs. This pattern extracts changes of the log, role and
+#: vote from the text notes that Raft's handlers write.
 _NOTE = re.compile(
     r"adopts the newer term (?P<follower>\d+)|leads term (?P<leader>\d+)"
     r"|appends a \w+ configuration as entry (?P<change>\d+)|appends .* as entry (?P<last>\d+)"
@@ -53,7 +54,9 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
             try:
                 row = json.loads(text.decode())
             except (ValueError, RecursionError):
-                continue  # the check of the row count below reports the damaged line
+                # Skip a damaged line. The row count below will then differ from the header's, which
+                # marks the record as incomplete.
+                continue
             if "format" in row:
                 raise ValueError("a second trace begins here; each run needs a file of its own")
             if "checksum" not in row:
@@ -69,7 +72,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     if record.gap:
         record.missing = "restarts"
         if '"action": "duplicate"' in json.dumps(header):
-            # If the original's row is missing, a late copy looks like a new message.
+            # This run duplicates messages. If the row of the original is missing, a late copy looks
+            # like a newly sent message, so ignore all sends.
             for e in record.events:
                 if e.kind == "send":
                     e.kind, e.message = "state", None
@@ -123,10 +127,12 @@ class _Reader:
         setup = json.dumps(header)
         if re.search(r'"action": "(set_state|send)"', setup):
             self.record.doubt = 1, "states or messages in this run were made by hand"
-        self._static_logs = self.record.fixed  # logs never change in the election-only Raft
+        # The protocol "raft" only holds elections, so its logs never change.
+        self._static_logs = self.record.fixed
         if self.record.voters and "journal" in header:
             self.record.fixed |= not _CHANGE.search(setup)
-        #: The row of each server's latest delivery, which shows its state after that step.
+        #: For each server, the trace row of the latest message delivered to it. That row shows the
+        #: server's state after it handled the message.
         self._delivered: dict[str, dict[str, Any]] = {}
         self._durable = {"VoteReply", "AppendReply", "AppendEntries"}
         if '"vote_requests_wait_for_disk": false' not in setup:
@@ -136,7 +142,8 @@ class _Reader:
         self._won = {self.record.leader}
         #: Each server's disk writes since it started, as (completion time, line).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
-        #: The restarts of servers that have lost their disks, and have been silent ever since.
+        #: The restart event of each server that has lost its disk and has been silent since. It
+        #: counts as a crash until the server shows a term again.
         self._retired: dict[str, RaftEvent] = {}
         self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
@@ -227,7 +234,9 @@ class _Reader:
             e.vote = str(value)
         elif what in ("last", "commit"):
             setattr(e, what, value)
-        elif what == "change":  # the first message that carries the entry reveals the voters
+        elif what == "change":
+            # The note does not list the new voters. They are filled in later, from the first
+            # message that carries this entry.
             e.kind, e.last = what, value
             self._changes[number(row, "epoch"), value] = e
         else:
@@ -242,7 +251,8 @@ class _Reader:
         if kind is None or term is None or peer not in self._writes:
             self._gap(e.line)
             return False
-        if term == 0:  # a failure detector's heartbeat, which has no term
+        # Skip the heartbeats of a failure detector, which have no term and are not part of Raft.
+        if term == 0:
             return False
         end = fields.get("last_log", fields.get("previous", {"term": None, "index": None}))
         if "message" not in row or not _NEEDED.get(kind, set()) <= fields.keys() or len(end) < 2:
@@ -262,7 +272,8 @@ class _Reader:
                 self._gap(e.line, "receives a message that no earlier line sends")
             return True
         if m.number in self._sent and m.number is not None:
-            return False  # the network has duplicated this message
+            # Skip this row, because it is a copy that the network made of an earlier message.
+            return False
         self._sent.add(m.number)
         for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):
             members = entry.get("members") or {}

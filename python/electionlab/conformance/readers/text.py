@@ -13,7 +13,7 @@ from electionlab._util.validation import no_such
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
-#: The kinds of events, each with its required fields.
+#: The kinds of event that a text log can report, each with the fields that it requires.
 WORDS = {
     "start": (), "follower": ("term",), "candidate": ("term",), "leader": ("term",),
     "grant": ("term", "to"), "granted": ("term", "from"), "stored": ("term",),
@@ -57,7 +57,7 @@ def _rule(text: str) -> tuple[str, re.Pattern[str]]:
     if word not in ("line", "reset", *WORDS):
         raise no_such("word", word, ["line", "reset", *WORDS])
     with warnings.catch_warnings():
-        # The warnings are about regex syntax that a later Python may read differently.
+        # Ignore Python's warnings about regex syntax whose meaning may change in a later version.
         warnings.simplefilter("ignore")
         regex = re.compile(source, re.IGNORECASE | re.ASCII)
     for group in regex.groupindex:
@@ -130,7 +130,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         if value := fields.get(name):
             if not re.fullmatch(r"-1|[0-9]{1,19}", value):
                 raise ValueError(f"line {line}: {name}={value!r}: must be a whole number")
-            numbers[name] = max(0, int(value))  # some implementations use -1 for an empty log
+            # Some implementations use -1 for an empty log, so read -1 as 0.
+            numbers[name] = max(0, int(value))
     e = RaftEvent(line, _name(fields["server"]), term=numbers.get("term"))
     e.last, e.last_term = numbers.get("last_index"), numbers.get("last_term")
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", fields.get("time", "")):
@@ -140,7 +141,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     elif vote:
         e.vote = NOBODY
     peer = _name(fields.get("to" if word == "grant" else "from", ""))
-    # A starting server may show term 0 before it has read its disk.
+    # Treat term 0 as a restart with an unknown term, because a starting server may print it before
+    # it has read its disk.
     if word == "start" or (word in ("follower", "stored") and e.term == 0):
         e.kind, e.role, e.term = "restart", "follower", e.term or None
     elif word == "grant":
