@@ -62,7 +62,7 @@ class LogEvent:
 
 
 class Rule:
-    """Recognises one kind of line.
+    """A rule that recognises one kind of log line and turns it into a `LogEvent`.
 
     Args:
         kind: The kind of event.
@@ -107,7 +107,8 @@ class Format:
         name: The system's name.
         markers: Texts by which its logs are recognised.
         author: A pattern that finds the member who wrote a line, if the line says.
-        news: A pattern whose match changes when a member that does not lead gets a new leader.
+        news: A pattern that captures the term or leader named in a follower's line. A change of the
+            captured text indicates a new leader.
         rules: The lines that matter.
     """
 
@@ -134,7 +135,7 @@ class Format:
                         yield event
 
     def message(self, event: LogEvent) -> str:
-        """The message of an event's line, with the fields or the exception that the rule read."""
+        """Returns an event's log message, plus the fields or exception that its rule used."""
         for rule in (r for rules in self.rules.values() for r in rules if r.kind == event.kind):
             if rule.keyword in event.text and (line := split(event.text, rule.keyword, 2000)):
                 keys = " ".join(rule.fields.values()).split() if line.fields else []

@@ -84,7 +84,8 @@ ETCD = Format(
 
 _SERVER = r"(?: (?P<peer>\{[^}]*\}|[^ ]+:\d+):(?P<detail>.*))?"
 
-# Old versions begin their messages with a capital letter, so some keywords lack the first one.
+# Old versions of hashicorp/raft capitalise their messages and new ones do not, so some keywords
+# below omit their first letter.
 HASHICORP = Format(
     "hashicorp/raft",
     [".raft: ", "] raft: ", "]  raft: ", '"@module', " agent.server", " nomad: ", "Node at ",

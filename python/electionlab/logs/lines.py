@@ -19,14 +19,14 @@ _STAMP = re.compile(
 COLOUR = re.compile(r"\x1b\[[\d;]*m")
 _NOT_A_SOURCE = re.compile(
     r"\bstd(?:out|err) [FP]\b|\braft$|^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) "
-    r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # journalctl's other time formats
-    r"|(?:^|:)\d+[:\t]"  # the line numbers of grep and cat
+    r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # other time formats of journalctl
+    r"|(?:^|:)\d+[:\t]"  # line numbers added by grep -n or cat -n
 )
 _OBJECT = re.compile(r'\{ ?"')
 _PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
-#: Time zones differ by multiples of this many seconds.
+#: The offsets of all time zones are multiples of this many seconds (15 minutes).
 ZONE_STEP = 900
 
 
@@ -51,7 +51,10 @@ class Line:
     fields: dict[str, Any] | None = None
 
     def field(self, names: str) -> str:
-        """The value of the first of these space-separated fields that the line has, or ""."""
+        """Returns the value of the first non-empty field among ``names``, or "".
+
+        The names are separated by spaces.
+        """
         if self.fields is None:
             self.fields = {key: a or b for key, a, b in _FIELD.findall(self.message)}
         return next((str(self.fields[key]) for key in names.split() if self.fields.get(key)), "")
@@ -66,7 +69,7 @@ def first_time(text: str) -> float:
 
 
 def duration(text: str) -> float:
-    """A duration as Go prints it, such as 1m2.5s, in seconds. A bare number is nanoseconds."""
+    """Converts a Go duration such as 1m2.5s to seconds. A bare number means nanoseconds."""
     parts = re.findall(r"(\d{1,15}(?:\.\d+)?) ?([mµun]?s|[hm]|)", text[:40])
     return min(float(sum(float(number) * _SECONDS[unit] for number, unit in parts)), 1e7)
 
@@ -89,9 +92,11 @@ def split(text: str, keyword: str, year: int) -> Line | None:
 
 
 def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> Line | None:
-    if "log" in fields:  # docker's json-file driver
+    # Docker's json-file driver wraps the original line in the field "log".
+    if "log" in fields:
         return split(f"{front}{fields.get('time', '')} {fields['log']}", keyword, year)
-    if "MESSAGE" in fields:  # journalctl -o json
+    # `journalctl -o json` wraps the original line in the field "MESSAGE".
+    if "MESSAGE" in fields:
         when = _iso(int(fields.get("__REALTIME_TIMESTAMP", 0)) / 1e6)
         source = f"{fields.get('_HOSTNAME', 'host')} unit[{fields.get('_PID', 0)}]:"
         return split(f"{when} {source} {fields['MESSAGE']}", keyword, year)
@@ -110,7 +115,8 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     if not stamps or '"' in text[:end]:
         return None
     outer, own = stamps[0], stamps[-1]
-    # the journal's timestamp may be the only one in the line
+    # If the only timestamp is the systemd journal's, the host and program come after it instead of
+    # before it.
     program = _PROGRAM.match(text, own.end())
     source = _source(text[: program.end() if program else own.start()])
     at = _seconds(own, year)

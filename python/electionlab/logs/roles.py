@@ -42,9 +42,10 @@ class RoleObservation:
 def observation_of(
     event: LogEvent, before: RoleObservation, node: int, peer: int
 ) -> RoleObservation | None:
-    """A member's view after an event in its log, or None if the event says nothing about it.
+    """Returns a member's role, leader and epoch after a log event, or None if it shows none.
 
-    ``node`` is the member's number, and ``peer`` that of the event's peer, or 0.
+    ``node`` is the member's number. ``peer`` is the number of the other member that the event
+    mentions, or 0.
     """
     role, leader = before.role, before.leader
     if event.kind in ("follower", "candidate", "leader"):

@@ -1,8 +1,8 @@
 """Finds the events in a log of any size.
 
 Two things keep this fast and small. Blocks of the file are searched for keywords, so most lines are
-never looked at. And of a line that repeats between two changes of leader, such as a complaint about
-a dead peer, only the first and the last few are parsed and kept.
+never parsed. If a line keeps repeating between two changes of leader, such as a complaint about a
+dead peer, only its first and last occurrences are kept.
 """
 
 from __future__ import annotations
@@ -19,17 +19,18 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: How many lines with the same keyword are kept after a turning point (a start or a change of
-#: leader), and how many before the next one.
+#: Between two turning points (a server start or a change of leader), only the first `KEPT` and the
+#: last `KEPT` lines with the same keyword are kept.
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
-#: The maximum number of turning points under one leader, because a member may restart endlessly.
+#: At most this many restarts or changes of role under one leader reset the count of kept lines.
+#: Without a limit, a member that restarts endlessly would fill the memory.
 _MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
 
-#: A line's number, a keyword in it, its text, and the text of the next line.
+#: A log line that contains a keyword, as (line number, keyword, the line, the text after it).
 _Hit = tuple[int, str, bytes, bytes]
 
 
@@ -107,7 +108,8 @@ class _Scanner:
         self._release()
         events = sorted(self._events, key=lambda event: event.line)
         steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]
-        newest_first = sum(steps) > 2 + 0.75 * len(steps)  # as `journalctl -r` prints them
+        # If the times mostly decrease, the log is in reverse order, as `journalctl -r` prints it.
+        newest_first = sum(steps) > 2 + 0.75 * len(steps)
         if newest_first:
             events.sort(key=lambda event: -event.line)
         return events
@@ -144,9 +146,9 @@ class _Scanner:
         self._counts.clear()
 
     def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
-        """Keeps the events of a line, and returns whether it had any."""
-        # Two members may write identical lines. But many repeated lines in a row mean that a part
-        # of the log was exported twice, so they are skipped.
+        """Parses a line, stores its events, and returns whether there were any."""
+        # Skip a line that was seen before only after ten such lines in a row, which means that part
+        # of the log was exported twice. A single repeat may come from another member.
         key = hash((word, line))
         self._repeats += key in self._seen
         if key in self._seen and self._repeats > 10:
