@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class _View(NamedTuple):
-    """A node has this role and epoch from `start_ms` to `end_ms`."""
+    """A period from `start_ms` to `end_ms` in which a node keeps the same role and epoch."""
 
     node: int
     role: str
@@ -43,7 +43,7 @@ def _views(cluster: Cluster) -> list[_View]:
 def _during(
     views: Sequence[_View], spans: Iterable[CutSpan]
 ) -> Iterator[tuple[CutSpan, list[_View]]]:
-    """Yields each of the consecutive spans with the views that overlap it."""
+    """Yields each time span together with the nodes' periods (`_View`) that overlap it."""
     place, inside = 0, list[_View]()
     for span in spans:
         inside = [view for view in inside if view.end_ms > span.start_ms]
@@ -65,13 +65,15 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
     if together and (first := cluster.config["initial_leader"]):
-        # Bully, for example, replaces a low initial leader without any help from the student.
+        # Some protocols, such as Bully with a low initial leader, have two leaders even without a
+        # fault. Compare with a run without faults, so that the student earns nothing for that.
         quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
         quiet.run(until=cluster.now, max_events=cluster.events + 1000)
         if quiet.metrics["split_brain_ms"] >= together:
             return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]
-    # The views are sorted by start, so the first overlap is between neighbours.
+    # The periods of leadership are sorted by start, so the first overlap is between two neighbours
+    # in the list.
     for before, view in itertools.pairwise(leading):
         if before.end_ms > view.start_ms:
             who = " and ".join(
@@ -195,8 +197,8 @@ class Goal(NamedTuple):
     """Something that a submitted run must show.
 
     Attributes:
-        text: What it means.
-        bounds: Its bounds, with the type of their values.
+        text: A description of the goal.
+        bounds: The parameters that a task may set, such as ``at_least``, each with its type.
         judge: Takes a cluster and the bounds. Returns whether the goal is met, and why.
     """
 

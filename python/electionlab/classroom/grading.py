@@ -30,9 +30,10 @@ from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protoco
 REPAIRS = ("restart", "resume", "heal")
 # These actions only schedule another action, which is counted when it happens.
 _SCHEDULERS = ("at", "when", "at_random")
-#: These actions are always forbidden, because they can produce any outcome.
+#: A student may never use these actions, because they could fake any outcome.
 _FORGERIES = ("set_state", "send", "set_options")
-#: The keys of a cluster's configuration that a student may change. Actions still count as faults.
+#: The keys of a cluster's configuration that a student may always change. Any faults under
+#: "actions" still count towards the task's limit.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
 
@@ -43,7 +44,7 @@ class Criterion(NamedTuple):
     Attributes:
         name: What it is about: "file", "seed", "protocol", "options", "network", "faults" and the
             like, or a goal's name.
-        met: Whether the run does that.
+        met: Whether the run meets the requirement.
         said: What was found, in words.
     """
 
@@ -104,7 +105,7 @@ class Task:
     """A homework task: what a run must show, and which means are allowed.
 
     Attributes:
-        name: A word.
+        name: The task's short name.
         title: The assignment, as the student reads it.
         protocol: The protocol that must have run.
         nodes: The minimum and maximum number of members.
@@ -119,8 +120,8 @@ class Task:
         delay_at_most_ms: The maximum message delay, or None.
         own_network: Whether the student may change the default network.
         own_machines: Whether nodes may have slow disks or inaccurate clocks.
-        resource: Leaders must work on a resource with this fencing: "none", "token" or "takeover".
-            None: there must be no resource.
+        resource: The fencing of the shared resource that leaders must write to: "none", "token" or
+            "takeover". If it is None, the run must have no resource.
 
     Raises:
         ValueError: Something is unknown or out of range; the message names it.
@@ -252,7 +253,7 @@ class Task:
         return Grade(who, self.name, (*rules, *goals), cluster.trace.hash)
 
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
-        """Checks the rules that do not need a replay."""
+        """Checks those rules of the task that the trace's header decides, without a replay."""
         rules = self._rules_of_protocol(recipe)
         done = repr((recipe["config"], recipe.get("journal")))
         if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:
@@ -401,7 +402,8 @@ def _faults(cluster: Cluster) -> dict[str, int]:
             add(name)
         elif (done := trace.action(row)) and done.get("lose_disk"):
             add("lost disk")
-    for action in cluster.config["actions"]:  # initial actions have no rows in the trace
+    # Actions applied at the start have no rows in the trace, so count them from the configuration.
+    for action in cluster.config["actions"]:
         if action["action"] not in (*_SCHEDULERS, *REPAIRS):
             add(action["action"])
     report = cluster.fault_report

@@ -27,7 +27,7 @@ class Story:
     Attributes:
         title: What it is about.
         trace: The run.
-        sentences: Maps each sentence to the event at which it appears.
+        sentences: Maps each caption to the number of the event at which it appears.
     """
 
     title: str
@@ -75,7 +75,7 @@ class _Rows:
 
 def bully() -> Story:
     """The story of Bully, in which the live node with the highest number leads."""
-    # Node 2's clock runs fast, so that it is the first to miss the leader.
+    # Node 2's clock runs fast, so that it is the first to time out when the leader crashes.
     fast = {2: Machine(clock_drift_ppm=300_000)}
     cluster = Cluster(catalog.Bully(5), seed=7, initial_leader=5, machines=fast)
     cluster.run(until=112)
@@ -102,7 +102,7 @@ def bully() -> Story:
 
 
 def ring() -> Story:
-    """The story of a list that travels around a ring and elects the highest number on it."""
+    """The story of a ring election, in which a list collects the nodes and the highest leads."""
     fast = {2: Machine(clock_drift_ppm=300_000)}
     cluster = Cluster(catalog.Ring(5), seed=7, initial_leader=5, machines=fast)
     cluster.run(until=60)
@@ -127,7 +127,7 @@ def ring() -> Story:
 
 
 def raft() -> Story:
-    """The story of Raft, in which a majority elects a leader, and another after a crash."""
+    """The story of Raft, in which a majority elects a leader and replaces it after a crash."""
     cluster = Cluster(catalog.Raft(5), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(140)
@@ -209,7 +209,8 @@ def partition() -> Story:
     rows = _Rows(cluster)
     candidate = rows.find("timer", timer="election", epoch=2)
     rows.find("action", action="command", node=new)
-    rows.find("note", node=new)  # skip the note that the read is waiting
+    # Skip the note that says that the read is waiting. The next note is the answer.
+    rows.find("note", node=new)
     answer = rows.find("note", node=new)
     down = rows.find("view", node=old, role="follower")
     return Story("Two leaders", cluster.trace, {

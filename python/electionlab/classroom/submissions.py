@@ -28,7 +28,8 @@ from electionlab.traces.trace import Trace, TraceError
 if TYPE_CHECKING:
     import pandas as pd
 
-#: The file names that count as traces. Editors, browsers and mail programs may add suffixes.
+#: Matches the names of trace files. It allows .txt and .gz, because editors, browsers and mail
+#: programs may append them.
 _TRACE_NAME = re.compile(r"(?!\.).*?(\.jsonl?(\.txt)?(\.gz)?)", re.IGNORECASE | re.DOTALL)
 
 
@@ -174,7 +175,10 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
 
 
 def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
-    """Yields all files below a folder, and adds linked, empty or unreadable ones to `left_out`."""
+    """Yields the relative path of every file below a folder.
+
+    Subfolders that are links, empty, unreadable or nested too deeply are added to `left_out`.
+    """
 
     def closed(error: OSError) -> None:
         left_out.append(shown(f"{error.filename}/ ({error.strerror})"))
@@ -208,7 +212,8 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
     try:
         trace = read_trace_file(file.path)
         rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
-        if any(not rule.met for rule in rules):  # a run that breaks a rule needs no replay
+        # A run that already breaks a rule earns no points, so skip the replay.
+        if any(not rule.met for rule in rules):
             return judged(*rules)
         cluster = replayed(trace)
         valid = Criterion("file", True, f"replayed, {cluster.events} events")
@@ -220,12 +225,16 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
         return refused(str(error).removeprefix(f"{shown(file.path)}: "))
     except OSError as error:
         return refused(error.strerror or str(error))
-    except Exception as error:  # one bad file must not stop the grading of the others
+    except Exception as error:
+        # Catch every error, because one bad file must not stop the grading of the others.
         return refused(f"cannot be judged: {type(error).__name__}: {error}")
 
 
 def _is_recipe(header: Mapping[str, Any]) -> bool:
-    """Whether a header has the fields that the task's rules need. If not, the replay reports it."""
+    """Whether a trace's header has the fields that are needed to check the task's rules.
+
+    If it does not, the replay reports the file as invalid.
+    """
     asked = header.get("protocol")
     return (
         isinstance(asked, dict)
@@ -328,7 +337,7 @@ class _PrefixHashes(NamedTuple):
         return _PrefixHashes(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), min_rows)
 
     def common(self, other: _PrefixHashes) -> int:
-        """Returns the length of the common prefix in rows, or 0 if it is too short to matter."""
+        """Returns how many leading rows two runs share, or 0 if too few to suggest copying."""
         least = min(self.min_rows, other.min_rows)
         if not least or self.sums[least - 1] != other.sums[least - 1]:
             return 0

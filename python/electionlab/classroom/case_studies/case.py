@@ -1,4 +1,4 @@
-"""A case asks a question, and answers it by measuring runs with and without a fix."""
+"""Defines a case study, which answers a question by measuring runs with and without a fix."""
 
 from __future__ import annotations
 
@@ -55,8 +55,8 @@ class CaseResult:
 
     Attributes:
         case: The case.
-        seed: The seed of the example runs. Rates use this seed and the following ones.
-        runs: The number of runs behind each rate.
+        seed: The seed of the example runs. Statistics use this seed and the following ones.
+        runs: The number of runs behind each statistic.
         facts: The measured values in display order. Each name includes its unit.
         clusters: The example runs, by label.
         panels: What `plot` draws, top to bottom.
@@ -101,8 +101,8 @@ class Case:
 
     Attributes:
         name: Its key in `electionlab.classroom.cases`.
-        title: A few words.
-        kind: "use" or "hard".
+        title: A short title.
+        kind: "use" for a use case, or "hard" for a hard case.
         question: The question that the case answers.
         story: What happens, and why.
         source: Where it was described first, or best.
@@ -121,8 +121,8 @@ class Case:
         """Runs the case, with and without its fix.
 
         Args:
-            seed: The seed of the example runs, at least 0. Rates also use the following seeds.
-            runs: The number of runs behind each rate, at least 1.
+            seed: The seed of the example runs, at least 0. Statistics also use the following seeds.
+            runs: The number of runs behind each statistic, at least 1.
 
         Returns:
             The measured facts, the clusters and the panels.
@@ -143,14 +143,14 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     """Returns a decorator that turns a function into a case.
 
     Args:
-        text: Paragraphs: "name (kind): title"; the question; the story; "Source: ...".
+        text: Four paragraphs: "name (kind): title", the question, the story, and "Source: ...".
     """
     head, question, story, source = [" ".join(part.split()) for part in text.split("\n\n")]
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
 
     def decorate(play: Callable[[int, int], Findings]) -> Case:
-        # The case replaces the function under its name, so pickle must find the function as
-        # `.play`.
+        # The decorator binds the function's name to the `Case`. Pickle looks functions up by name,
+        # so point it to the case's attribute `play`.
         play.__qualname__ += ".play"
         return Case(
             name=name, title=title, kind=kind, question=question, story=story, play=play,
@@ -195,6 +195,6 @@ def measure(
 def count(
     seed: int, runs: int, play: Callable[..., T], holds: Callable[[T], bool], **how: Any
 ) -> int:
-    """Counts the runs for which `holds` is true."""
+    """Runs ``play`` for consecutive seeds, and counts the results for which ``holds`` is true."""
     found = measure(seed, runs, play, lambda played: {"holds": holds(played)}, **how)
     return int(found["holds"].sum())

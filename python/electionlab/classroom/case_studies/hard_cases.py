@@ -169,7 +169,7 @@ def _partially_connected(
     return cluster
 
 
-#: The maximum number of these ten-second runs behind each median.
+#: Each median uses at most this many runs, because each run simulates ten seconds.
 _MAX_RUNS = 10
 
 
@@ -361,7 +361,7 @@ def _play_paused(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
-        # The run shown is the first in which the pause comes in the middle of a job.
+        # As the example, use the first seed for which the pause interrupts a job.
         clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
         facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
@@ -385,7 +385,7 @@ def _play_paused(seed: int, runs: int) -> Findings:
 
 
 def _mid_job(name: str, seed: int) -> int:
-    """Returns the next seed for which the pause interrupts a job, or `seed` if none is found."""
+    """Returns the first seed from `seed` on for which the pause interrupts a job, else `seed`."""
     for number in range(seed, seed + 40):
         if _stale(_paused_leader(name, "none", number, record=False)):
             return number
@@ -396,7 +396,11 @@ def _mid_job(name: str, seed: int) -> int:
 
 
 def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
-    """Runs a lease whose holder has a slow clock and is cut off from a manager with a fast one."""
+    """Runs a lease in which the holder's clock is slow and the lease manager's clock is fast.
+
+    The link between the two is cut after 3.5 s. The clocks drift by ``ppm``, and the holder allows
+    for a drift of ``believed_ppm``.
+    """
     lease = make_protocol(
         "lease", 2,
         {"lease_ttl_ms": 10_000.0, "renew_interval_ms": 3_000.0, "retry_interval_ms": 5.0,
@@ -504,7 +508,8 @@ def _duel(backoff: float | tuple[float, float], seed: int, *, record: bool = Tru
     )  # fmt: skip
     cluster = Cluster(paxos, seed=seed, network=Network(one_way_delay_ms=10.0), record=record)
     if cluster.run(until=_DUEL_MS, stop="leader"):
-        cluster.run_for(25.0)  # let all nodes learn the result
+        # Run a little longer, so that all nodes learn the chosen value.
+        cluster.run_for(25.0)
     return cluster
 
 
@@ -561,7 +566,7 @@ def _two_in_one_term(cluster: Cluster) -> bool:
 
 
 def _lost_votes(seed: int) -> int:
-    """Returns the next seed for which a lost disk gives two leaders, or `seed` if none is found."""
+    """Returns the first seed from `seed` on where a lost disk gives two leaders, else `seed`."""
     for number in range(seed, seed + 500):
         if _two_in_one_term(_voter_restart(True, number, record=False)):
             return number

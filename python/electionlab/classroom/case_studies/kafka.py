@@ -8,7 +8,8 @@ leads, and the records that it lacks are lost.
 Source: Apache Kafka, ``PartitionStateMachine`` (offlinePartitionLeaderElection) and the
 documentation's section "Replication".
 
-Left out: min.insync.replicas (it is 1), and the time after which a replica counts as behind.
+The model fixes min.insync.replicas at 1, and leaves out the time after which a replica counts as
+lagging.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ class TopicPartition:
     """One partition as its controller and its replicas see it.
 
     Attributes:
-        replicas: Brokers that keep it, the preferred leader first.
+        replicas: The brokers that store the partition, with the preferred leader first.
         unclean: Whether a replica that is not in sync may be chosen.
         in_sync: Replicas that have every acknowledged record (the ISR).
         leader: Its leader, or None if it is offline.
@@ -60,7 +61,8 @@ class TopicPartition:
         kept = self.records[self.leader]
         self.lost += max(self.acknowledged - kept, 0)
         self.acknowledged = min(self.acknowledged, kept)
-        for replica in self.replicas:  # followers truncate their logs to the leader's
+        # Followers truncate their logs to the length of the new leader's log.
+        for replica in self.replicas:
             self.records[replica] = min(self.records[replica], kept)
 
     def shrink(self, gone: int) -> None:

@@ -11,11 +11,11 @@ class Timeline:
     """A panel that shows the nodes' roles over time, and optionally their messages.
 
     Attributes:
-        title: The message of the panel.
-        cluster: Label of the cluster.
+        title: The panel's title, which states its finding.
+        cluster: The label of the run to draw, a key of `CaseResult.clusters`.
         start_ms: The start of the period shown.
         end_ms: The end of the period shown, or None for the end of the run.
-        messages: Draw the messages too (a space-time diagram).
+        messages: Whether to draw the messages too, as a space-time diagram.
         kinds: The kinds of messages to show. By default, all of them.
     """
 
@@ -32,7 +32,7 @@ class Bars:
     """A panel with a bar chart.
 
     Attributes:
-        title: The message of the panel.
+        title: The panel's title, which states its finding.
         quantity: What the numbers are, with the unit.
         values: The heights of the bars, by series and label.
         log: Whether the axis is logarithmic.
@@ -49,7 +49,7 @@ class Shares:
     """A panel with the cumulative distribution of a time over many runs.
 
     Attributes:
-        title: The message of the panel.
+        title: The panel's title, which states its finding.
         quantity: What the times are.
         values: Milliseconds of every run, by series.
     """
@@ -64,7 +64,7 @@ class Holders:
     """A panel that shows which node holds each resource over time.
 
     Attributes:
-        title: The message of the panel.
+        title: The panel's title, which states its finding.
         quantity: What is held.
         lanes: The holders of each resource as (from ms, to ms, name), with "" for nobody.
     """

@@ -32,12 +32,16 @@ _FENCINGS = (("raft", "none"), ("raft", "token"), ("bully", "none"), ("bully", "
 
 
 def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
-    """The primary and one replica are cut off from the others, but not from the storage."""
+    """Runs a cluster whose primary and one replica are cut off from the others for a second.
+
+    All nodes can still reach the shared storage.
+    """
     primary = 5 if name == "bully" else 1
     minority = [primary, 2]
     others = [node for node in range(1, 6) if node not in minority]
     if name == "lease":
-        others.append(6)  # node 6 is the lease manager
+        # Node 6 is the lease manager, which stays on the majority side.
+        others.append(6)
     cluster = Cluster(
         make_protocol(name, 5), seed=seed, initial_leader=primary, record=record,
         resource=Resource(fencing=fencing),
@@ -190,7 +194,8 @@ class _Brokers:
                 if partition.leader not in self.up:
                     self.offline_ms[number] += _TICK_MS
             self.cluster.run_for(_TICK_MS)
-            if self.cluster.leader is not None:  # only a controller picks leaders
+            # Partition leaders are appointed only while the brokers have a controller.
+            if self.cluster.leader is not None:
                 self._control()
             for partition in self.partitions:
                 partition.produce(self.up, self.lagging)
@@ -317,7 +322,10 @@ def _play_kafka(seed: int, runs: int) -> Findings:
 def _resource_manager(
     seed: int, *, everybody: bool, record: bool = True, **options: Any
 ) -> Cluster:
-    """Cuts the active ResourceManager off from the coordination service, or from all nodes."""
+    """Runs YARN's election, and cuts the active ResourceManager off from the lock service.
+
+    With ``everybody``, it is cut off from the other ResourceManagers too.
+    """
     cluster = Cluster(
         make_protocol("zk_lock", 3, options), seed=seed, initial_leader=1, record=record,
         network=Network(one_way_delay_ms=(5.0, 10.0)),
@@ -517,7 +525,7 @@ def _raft_for(leader: int) -> Protocol:
 
 
 def _group(leader: int, groups: int, seed: int) -> Cluster:
-    """Runs for two seconds one of several Raft groups that share the same jobs."""
+    """Runs one Raft group for two seconds, with its share of the jobs of ``groups`` groups."""
     resource = Resource(work_ms=5.0, work_interval_ms=25.0 * groups - 5.0)
     cluster = Cluster(_raft_for(leader), seed=seed, initial_leader=leader, resource=resource)
     cluster.run(until=2_000.0)
