@@ -38,7 +38,7 @@ class Exercise:
     """A question whose answer can be checked.
 
     Attributes:
-        name: Number of the notebook, a dot, number of the exercise: ``"5.2"``.
+        name: The notebook's number and the exercise's number, such as ``"5.2"``.
         question: What is asked.
         answer: The kind of answer expected, such as ``"a whole number"``.
         judge: Checks an answer. An exception counts as a wrong answer.
@@ -80,7 +80,7 @@ def wrong(why: str) -> Judgement:
 
 
 def _short(said: object, most: int = 60) -> str:
-    """What was handed over, in a few words."""
+    """Returns the repr of a student's answer on one line, cut to ``most`` characters."""
     text = " ".join(repr(said).split())
     return text if len(text) <= most else f"{text[: most - 1]}…"
 
@@ -89,7 +89,7 @@ def truth_value(said: Any, what: str = "it returned ") -> bool:
     """Returns a value after checking that it is True or False.
 
     Args:
-        said: What an answer gave, or the answer itself.
+        said: The student's answer, or the value that the student's function returned.
         what: The text that precedes the value in the error message.
 
     Raises:
@@ -105,7 +105,7 @@ def compared(answer: Any, truth: float, why: str, *, within: float = 0.0) -> Jud
 
     Args:
         answer: The student's answer.
-        truth: What it should be.
+        truth: The correct value.
         why: The explanation for a right answer.
         within: The tolerance, in the same unit.
 
@@ -120,7 +120,7 @@ def compared(answer: Any, truth: float, why: str, *, within: float = 0.0) -> Jud
 
 
 def chosen(answer: Any, known: Iterable[str], truth: Iterable[str], why: str) -> Judgement:
-    """Compares a choice of names with the computed one.
+    """Compares the names that a student chose with the correct set of names.
 
     Args:
         answer: A list or set of names.
@@ -149,20 +149,21 @@ def chosen(answer: Any, known: Iterable[str], truth: Iterable[str], why: str) ->
 
 # --- by name --------------------------------------------------------------------------------------
 
-#: How often each exercise was answered wrongly, or a hint asked for, since the start.
+#: For each exercise, the number of wrong answers and hint requests so far. It selects the next
+#: hint.
 _tries: dict[str, int] = {}
 
 
 @explained
 def lessons() -> tuple[int, ...]:
-    """Numbers of the notebooks that have exercises, ascending."""
+    """Returns the numbers of the notebooks that have exercises, in ascending order."""
     found = (info.name for info in pkgutil.iter_modules(__path__))
     return tuple(sorted(int(name[10:]) for name in found if re.fullmatch(r"exercises_\d\d", name)))
 
 
 @explained
 def of_lesson(lesson: int) -> dict[str, Exercise]:
-    """The exercises of a notebook by name, in its order.
+    """Returns a notebook's exercises by name, in the order in which they appear.
 
     Raises:
         ValueError: No notebook of this number has exercises.
@@ -212,11 +213,15 @@ def judge(name: str, answer: Any) -> Judgement:
         return Judgement(False, f"not answered yet: replace the dots with {exercise.answer}")
     try:
         return exercise.judge(answer)
-    except Exception as failure:  # of the answer's own code, or of what was made of it
+    except Exception as failure:
+        # Any error counts as a wrong answer, whether it comes from the student's function or from
+        # checking the answer.
         said = " ".join(str(failure).split())[:200]
         if callable(answer):
             said = f"{type(failure).__name__}: {said}"
-        elif not isinstance(failure, ValueError):  # it says nothing about the answer
+        elif not isinstance(failure, ValueError):
+            # Only a ValueError has a message meant for the student, so show the answer itself
+            # instead.
             said = _short(answer)
         return Judgement(False, f"this cannot be checked ({said}); expected {exercise.answer}")
 

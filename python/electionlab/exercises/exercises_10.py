@@ -12,7 +12,8 @@ from electionlab.model.network import Machine, Network, Resource
 from electionlab.protocols.catalog import PROTOCOLS
 
 _TTL_MS = 10_000.0
-_SLOW_PPM, _FAST_PPM = -20_000.0, 30_000.0  # the holder's clock, and the manager's
+# The lease holder's clock runs 2% slow, and the lease manager's clock runs 3% fast.
+_SLOW_PPM, _FAST_PPM = -20_000.0, 30_000.0
 
 
 def _number(answer: Any, low: float, high: float) -> float:
@@ -22,7 +23,10 @@ def _number(answer: Any, low: float, high: float) -> float:
 
 
 def _two_holders_ms(believed_ms: float) -> float:
-    """Measures the overlap when a holder that uses this much of its lease is cut off."""
+    """Returns for how many ms two nodes hold the lease after its holder is cut off.
+
+    The holder trusts its lease for ``believed_ms`` on its own clock.
+    """
     share = believed_ms / _TTL_MS
     lease = PROTOCOLS["lease"](
         nodes=2, lease_ttl_ms=_TTL_MS, renew_interval_ms=3_000, retry_interval_ms=0.1,

@@ -30,7 +30,8 @@ def _judge_messages(answer: int) -> Judgement:
     cluster.crash(1)
     before = cluster.metrics["messages"]["sent"]
     cluster.fire(2, "election")
-    cluster.run_for(45)  # the next heartbeats are due 50 ms after the first ones
+    # Stop before the second round of heartbeats, which is due 50 ms after the first.
+    cluster.run_for(45)
     kinds = cluster.metrics["messages"]["by_kind"]
     parts = [f"{kind['sent']} {name}" for name, kind in kinds.items() if kind["sent"]]
     sent = cluster.metrics["messages"]["sent"] - before

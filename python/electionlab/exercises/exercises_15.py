@@ -53,7 +53,7 @@ def _twice_round_the_ring() -> bool:
 
 
 def _elects(candidate: tuple[int, int], voter: tuple[int, int]) -> bool:
-    """Whether Raft elects a candidate if both other nodes have the voter's log."""
+    """Whether a node with the log ``candidate`` wins if both others have the log ``voter``."""
     cluster = Cluster(PROTOCOLS["raft"](nodes=3, logs=[candidate, voter, voter]), seed=1)
     cluster.run(until=1)
     cluster.fire(1, "election")
