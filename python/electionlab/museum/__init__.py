@@ -1,4 +1,7 @@
-"""The museum of documented election bugs, each reproduced by a flag and found by the checker.
+"""A collection of documented election bugs, which the model checker reproduces.
+
+Each bug is an "exhibit". A flag switches the bug on in a protocol, and the checker finds the
+shortest run in which it does harm.
 
 >>> from electionlab import museum
 >>> shown = museum.run("double-vote")
@@ -50,7 +53,7 @@ def run(name: str) -> Shown:
         name: One of `names`.
 
     Returns:
-        Both verdicts, and the shortest run in which the flag does harm.
+        The checker's verdicts with and without the bug, and the shortest failing run.
 
     Raises:
         ValueError: There is no such exhibit. The message lists the valid names.

@@ -62,7 +62,7 @@ def one_election_at_a_time(state: CheckedState) -> bool:
 
 
 def an_election_ends_for_all(state: CheckedState) -> bool:
-    """No node remains a candidate once no list or announcement is in flight."""
+    """No node remains a candidate once no Election or Coordinator message is in flight."""
     in_flight = any(m["kind"] in ("Election", "Coordinator") for m in state.messages)
     return in_flight or not any(node["role"] == "candidate" for node in state.nodes)
 

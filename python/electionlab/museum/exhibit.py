@@ -41,7 +41,7 @@ _WIDTH = 100
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Exhibit:
-    """A documented failure of an election.
+    """A documented election bug, with the protocol and the check that reproduce it.
 
     Attributes:
         name: Its key in `electionlab.museum.EXHIBITS`.
@@ -129,7 +129,7 @@ class Exhibit:
         return check(protocol, [goal], **asked, **less)
 
     def run(self) -> Shown:
-        """Checks the protocol with and without the flag."""
+        """Runs the model checker on the protocol with the bug and on the repaired protocol."""
         return Shown(self, self.check(self.broken), self.check(self.repaired))
 
 
@@ -173,7 +173,7 @@ class Beside:
     Attributes:
         run: The steps that the repaired protocol can take.
         parts: The first step after which the two clusters differ, or None.
-        refused: The first step that it cannot take, as (number, step), or None.
+        refused: The first step that the repaired protocol cannot take, as (number, step), or None.
         notes: The reasons that the broken and the repaired protocol give at step `parts`.
     """
 
@@ -261,7 +261,7 @@ class Shown:
         return Beside(run=other, parts=parts, refused=refused, notes=theirs)
 
     def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
-        """Space-time diagrams of the run, and of the same steps in the repaired protocol below.
+        """Draws the failing run, and below it the same steps with the repaired protocol.
 
         Args:
             ax: Two axes, or None for a new figure.
@@ -278,7 +278,7 @@ class Shown:
         return plot_shown(self, ax=ax, size=size)
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Writes the run as a trace file, which `electionlab run` repeats."""
+        """Writes the failing run as a trace file, which `electionlab run` can replay."""
         self.run.save(path)
 
     def __str__(self) -> str:
@@ -306,8 +306,6 @@ def _seen(state: CheckedState) -> Any:
     """Returns the externally visible part of a state, which excludes the nodes' memory.
 
     The resource's fencing mode is left out too, because it is a setting and not an outcome.
-
-    How a resource is set is left out as well: that is a flag, and nothing that happened.
     """
     parts = ("role", "leader", "epoch", "disk")
     nodes = [{part: node[part] for part in parts} for node in state.nodes]

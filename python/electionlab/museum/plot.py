@@ -51,7 +51,7 @@ def plot_shown(
         cluster = run.cluster()
         cluster.run(until=end_ms)
         plot_space_time(cluster.trace, ax=one)
-        # fade out the steps that were not replayed
+        # Fade out the part of the repaired run in which the steps could not be replayed.
         if run is beside.run and beside.refused is not None:
             one.axvspan(run.trace.end_ms, end_ms, color="white", alpha=0.85, zorder=100)
         if beside.parts is not None:

@@ -17,7 +17,10 @@ from electionlab.protocols.catalog import Raft
 
 
 def leader_has_every_committed_entry(state: CheckedState) -> bool:
-    """Whether each leader's log is as up to date as those of a majority (Raft, section 5.4.1)."""
+    """Whether each leader's log is at least as up to date as the logs of a majority.
+
+    This is the election restriction (Raft paper, section 5.4.1).
+    """
     logs = [node["disk"]["last_log"] for node in state.nodes]
     ends = sorted(((log["term"], log["index"]) for log in logs), reverse=True)
     on_a_majority = ends[len(ends) // 2]
@@ -31,7 +34,7 @@ def node_1_leads(state: CheckedState) -> bool:
 
 
 def node_1_leads_while_the_link_is_cut(state: CheckedState) -> bool:
-    """Whether node 1 leads for as long as the link is cut."""
+    """Whether node 1 leads, or the network is not partitioned."""
     return state.partition == "" or node_1_leads(state)
 
 
@@ -46,9 +49,10 @@ def a_node_is_candidate(state: CheckedState) -> bool:
 
 
 def replaced_leaders_answer_no_read(before: CheckedState, after: CheckedState) -> bool:
-    """Whether no node answers a read immediately while another leads a newer term.
+    """Whether this step avoids a stale read, which a replaced leader answers without waiting.
 
-    Reads that waited for a majority are exempt, because they were fresh when they arrived.
+    A leader counts as replaced if another node leads a newer term. Reads that waited for a majority
+    are exempt, because the leader was current when they arrived.
     """
     newest = max((n["epoch"] for n in after.nodes if n["role"] == "leader"), default=0)
     return not any(
@@ -68,8 +72,8 @@ def _waiting(node: Mapping[str, Any]) -> int:
 # --- search settings ------------------------------------------------------------------------------
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
-#: Every message takes one tick. With COARSE, a leader sends two heartbeats within the shortest
-#: election timeout.
+#: With IN_TIME, every message takes one tick of 10 ms. With the Raft options in COARSE, a leader
+#: sends two heartbeats within the shortest election timeout.
 IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 
@@ -548,8 +552,9 @@ _LEADERLESS = (
 # --- reads ----------------------------------------------------------------------------------------
 
 _LEASED: dict[str, Any] = {**COARSE, "reads": "lease"}
-#: On clocks with the rates 0.8 and 1.2, these times are whole ticks of 20 ms. The slow leader's
-#: heartbeat interval is one tick, and a fast follower's timeout is two.
+#: The times are chosen to be whole ticks of 20 ms on drifting clocks. The leader's clock runs at
+#: 0.8 times real speed, so its heartbeat interval is one tick. A follower's clock runs at 1.2 times
+#: real speed, so its timeout is two ticks.
 _ON_CLOCKS: dict[str, Any] = {
     "election_timeout_ms": 48,
     "heartbeat_interval_ms": 16,

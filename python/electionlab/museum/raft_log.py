@@ -14,7 +14,10 @@ from electionlab.protocols.catalog import RaftLog
 
 
 def _cut(*sides: set[int], **faults: Any) -> Budget:
-    """Returns a fault budget with a permanent partition. Nodes on neither side reach both."""
+    """Returns a fault budget in which the given sides are partitioned for the whole run.
+
+    A node that is on neither side can reach both.
+    """
     return Budget(partition_family=[list(sides)], cut_from_start=True, heals=False, **faults)
 
 
@@ -23,14 +26,15 @@ def _elections(count: int) -> Bounds:
 
 
 def reads_see_entry_1(state: CheckedState) -> bool:
-    """Whether every node that has answered a read has applied entry 1, which all logs contain."""
+    """Whether every node that has answered a read has applied the first entry of its log."""
     readers = (node for node in state.nodes if node["memory"]["extensions"]["reads"]["answered"])
     return all(node["log"][0]["applied"] for node in readers)
 
 
 _WRITE = command(1, "Propose", value=7)
 _SHRINK = (command(1, "RemoveMember", member=3), command(1, "RemoveMember", member=2))
-#: Node 3's second entry is left over from a deposed leader.
+#: The terms of the entries in three nodes' logs. Node 3's second entry is left over from a deposed
+#: leader.
 _DIVERGED = [[1, 2], [1, 2], [1, 1]]
 _NOT_TOLD: dict[str, Any] = {**COARSE, "mutations": {"removed_member_not_told"}}
 

@@ -19,7 +19,7 @@ from electionlab.protocols.catalog import (
     ZkRecipe,
 )
 
-#: With these settings no session times out by itself, as long as messages take 100 ms.
+#: Session settings under which no session expires without a fault, as long as messages take 100 ms.
 _SESSIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,
@@ -57,12 +57,15 @@ def one_is_woken(state: CheckedState) -> bool:
 
 
 def somebody_leads(state: CheckedState) -> bool:
-    """A node acts as leader."""
+    """At least one node acts as leader."""
     return bool(state.leaders)
 
 
 def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
-    """No leader is in an earlier round than one of its own votes in flight."""
+    """No ZooKeeper leader has gone back to an election round older than a vote that it has sent.
+
+    Only votes that are still in flight are compared.
+    """
     at = {node["node"]: node["memory"] for node in state.nodes}
     return not any(
         message["kind"] == "Notification"
@@ -73,7 +76,7 @@ def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
 
 
 def who_finds_an_ensemble_joins_it(state: CheckedState) -> bool:
-    """No server keeps looking after it has heard from a leader and a majority that follows it."""
+    """No ZooKeeper server stays LOOKING once it knows of a leader that a majority follows."""
     for node in state.nodes:
         if not node["memory"] or node["memory"]["peer"] != "looking":
             continue

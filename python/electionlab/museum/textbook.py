@@ -11,7 +11,7 @@ from electionlab._util.call_errors import explained
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Mistake:
-    """A claim as it is commonly taught.
+    """A wrong or incomplete claim that is commonly taught, with its correction.
 
     Attributes:
         claim: The claim, in short.
