@@ -1,5 +1,5 @@
-// A vector whose copy assignment is fast if the source is empty or has the same size. Each trial
-// copies the state of a run in this way.
+// A vector whose copy assignment is fast if the source is empty or has the same size. This speed
+// matters because each trial of an experiment begins by copying a saved simulation.
 #pragma once
 
 #include <algorithm>

@@ -44,10 +44,13 @@ double positive_shape(Reader& in, std::string_view key) {
 
 struct Distribution::Table {
     std::vector<Duration> quantiles;
-    // Used only by `percentiles`. For each quantile, these hold its percentage, its z-score and the
-    // logarithm of its time.
+    // For each quantile, the percentage of draws below it. Only the kind `percentiles` uses this
+    // list and the two that follow.
+    // quantile.
     std::vector<double> percents{};
+    // The z-score of each percentage, which is its quantile in the standard normal distribution.
     std::vector<double> scores{};
+    // The natural logarithm of each quantile's time in nanoseconds.
     std::vector<double> logs{};
 
     bool operator==(const Table&) const = default;
@@ -197,8 +200,8 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
             return rounded(min +
                            other * (exact::exp(std::min(-exact::log(u) / shape_, 600.0)) - 1));
         case Kind::hyperexponential: {
-            // The uniform number chooses the branch, and is then rescaled to be uniform within that
-            // branch.
+            // One uniform number `u` serves two purposes. It first chooses one of the two
+            // exponentials, and is then rescaled to (0, 1) to draw from that exponential.
             const bool in_tail = u < shape_;
             const double rest = in_tail ? u / shape_ : (u - shape_) / (1 - shape_);
             const double mean = in_tail ? static_cast<double>(tail_.ns) : other;

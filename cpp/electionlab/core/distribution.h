@@ -17,20 +17,26 @@ namespace electionlab {
 /// A random duration, such as a link's one-way delay, the time of a disk write or the gap between
 /// faults.
 ///
-/// Every kind consumes exactly one random word, so changing one distribution never shifts other
-/// draws. Results are whole nanoseconds from 0 to `longest_duration`.
+/// Every kind of distribution uses exactly one random 64-bit word per draw, so changing one
+/// distribution never affects other draws. Results are whole nanoseconds from 0 to
+/// `longest_duration`.
 class Distribution {
  public:
     enum class Kind : std::uint8_t {
-        constant,          ///< always `min`
-        uniform,           ///< min..max, both included
-        exponential,       ///< min + an exponential with the given mean
-        normal,            ///< a normal distribution, with values below `min` raised to `min`
-        lognormal,         ///< min + exp(N(log median, sigma))
-        pareto,            ///< min + scale * (U^(-1/shape) - 1), which has a heavy tail
-        hyperexponential,  ///< min + a mixture of two exponentials, one of them for the tail
-        empirical,         ///< interpolates linearly between equally spaced quantiles
-        percentiles,       ///< piecewise log-normal through the given percentiles
+        constant,     ///< always `min`
+        uniform,      ///< min..max, both included
+        exponential,  ///< min + an exponential with the given mean
+        normal,       ///< a normal distribution, with values below `min` raised to `min`
+        /// `min` plus a log-normal value with the given median and sigma.
+        lognormal,
+        /// `min` plus a heavy-tailed value, scale * (U^(-1/shape) - 1), where U is uniform in (0,
+        /// 1).
+        pareto,
+        /// `min` plus a value from one of two exponential distributions. The second one models the
+        /// tail.
+        hyperexponential,
+        empirical,    ///< interpolates linearly between equally spaced quantiles
+        percentiles,  ///< piecewise log-normal through the given percentiles
     };
 
     constexpr Distribution() = default;
@@ -44,7 +50,7 @@ class Distribution {
                                          Duration min = {});
     static Distribution empirical(std::vector<Duration> quantiles);
 
-    /// Maps a uniformly random word to a duration.
+    /// Maps a uniformly random 64-bit word to a duration from this distribution.
     [[nodiscard]] EL_HOT Duration draw(std::uint64_t word) const {
         switch (kind_) {
             case Kind::constant:
@@ -55,8 +61,8 @@ class Distribution {
                 return draw_shaped(word);
         }
     }
-    /// Draws a duration from word `index` of a stream. A constant distribution skips computing the
-    /// word.
+    /// Draws a duration, using the random number at position `index` of the stream. A constant
+    /// distribution does not compute that number.
     [[nodiscard]] EL_HOT Duration draw(RandomStream stream, std::uint64_t index) const {
         return kind_ == Kind::constant ? min_ : draw(stream.word(index));
     }
@@ -85,14 +91,15 @@ class Distribution {
 
     Kind kind_ = Kind::constant;
     Duration min_;
-    // The maximum (uniform), the mean (exponential, normal), the median (lognormal) or the
-    // scale (pareto).
+    // The second parameter, whose meaning depends on `kind_`. It is the maximum (uniform), the mean
+    // (exponential, normal), the median (lognormal) or the scale (pareto).
     Duration other_;
-    // The standard deviation in ns (normal), sigma (lognormal), the shape (pareto) or the tail's
-    // probability (hyperexponential).
+    // The third parameter, whose meaning depends on `kind_`. It is the standard deviation in ns
+    // (normal), sigma (lognormal), the shape (pareto) or the tail's probability (hyperexponential).
     double shape_ = 0;
-    Duration tail_;                         // the mean of a hyperexponential's tail
-    std::shared_ptr<const Table> table_{};  // the data of `empirical` and `percentiles`
+    Duration tail_;  // the mean of a hyperexponential's tail
+    // The table of quantiles, which only the kinds `empirical` and `percentiles` have.
+    std::shared_ptr<const Table> table_{};
 };
 
 /// Parses a duration in milliseconds, rounded to the nearest nanosecond. Throws `InvalidArgument`

@@ -40,9 +40,11 @@ struct FieldInfo {
     std::string name;
     FieldType type = FieldType::integer;
     std::vector<std::string> names{};  ///< an enumeration's value names, in order
-    /// a record's fields, or the element type of an optional or list
+    /// For a record, this lists its fields. For an optional or a list, it has a single entry, which
+    /// describes the element type.
     std::vector<FieldInfo> fields{};
-    std::int64_t low = INT64_MIN;  ///< the lowest allowed integer, or node id in a list of nodes
+    /// The lowest allowed value of an integer field, or of each id in a list of nodes.
+    std::int64_t low = INT64_MIN;
     std::int64_t high = INT64_MAX;
 
     friend bool operator==(const FieldInfo&, const FieldInfo&) = default;
@@ -186,8 +188,8 @@ Value decode_fields(const std::vector<FieldInfo>& infos, const std::int64_t*& at
 /// Decodes the output of `encode_field`, and advances `at` past it.
 Value decode_field(const FieldInfo& info, const std::int64_t*& at);
 
-/// Throws `InvalidArgument` unless `value` is valid for the field. The error message calls it
-/// `name`.
+/// Throws `InvalidArgument` unless `value` is valid for the field that `info` describes. The error
+/// message refers to the field as `name`.
 void check_value(const FieldInfo& info, const Value& value, const std::string& name);
 
 }  // namespace electionlab

@@ -54,9 +54,10 @@ inline constexpr auto value_names = []<std::size_t... Value>(std::index_sequence
 
 }  // namespace detail
 
-/// The name of an enumerator, or empty past the last one. The values must count up from 0. An
-/// enumeration can overload this function to use other names. The enumeration must not be a member
-/// of a class template, because clang may not know its enumerators' names yet.
+/// Returns the name of an enumerator, or an empty string for a value past the last enumerator. The
+/// values must count up from 0. An enumeration can overload this function to use other names. The
+/// enumeration must not be a member of a class template, because clang may not know its
+/// enumerators' names yet.
 template <class Enum>
     requires std::is_enum_v<Enum>
 constexpr std::string_view enum_name(Enum value) {

@@ -20,7 +20,8 @@ class InvalidArgument : public std::invalid_argument {
     throw InvalidArgument(parameter + "=" + value + ": " + allowed);
 }
 
-/// A bug in the engine. It throws instead of aborting, so that the Python interpreter survives.
+/// The exception for a bug in the engine. The engine throws it instead of aborting, so that the
+/// Python interpreter survives.
 class EngineBug : public std::logic_error {
  public:
     using std::logic_error::logic_error;

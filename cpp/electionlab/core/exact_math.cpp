@@ -7,7 +7,8 @@
 namespace electionlab::exact {
 namespace {
 
-// Only the leading bits of ln 2, so that k * ln2_high is exact.
+// ln 2 is split into the sum ln2_high + ln2_low. The high part has few significant bits, so that
+// multiplying it by an integer exponent causes no rounding error.
 constexpr double ln2_high = 6.93147180369123816490e-01;
 constexpr double ln2_low = 1.90821492927058770002e-10;
 constexpr double sqrt_half = 0.70710678118654752440;
@@ -15,7 +16,8 @@ constexpr double sqrt_half = 0.70710678118654752440;
 }  // namespace
 
 double log(double x) {
-    // x = m * 2^k with m in [sqrt(1/2), sqrt(2)); log m = 2 artanh((m - 1) / (m + 1)).
+    // Split x into m * 2^k with m in [sqrt(1/2), sqrt(2)), so that log x = k ln 2 + log m. Then
+    // compute log m = 2 artanh((m - 1) / (m + 1)) with the power series of artanh.
     const auto bits = std::bit_cast<std::uint64_t>(x);
     int k = static_cast<int>(bits >> 52) - 1022;
     double m = std::bit_cast<double>((bits & 0x000fffffffffffffULL) | 0x3fe0000000000000ULL);
@@ -33,7 +35,8 @@ double log(double x) {
 }
 
 double exp(double x) {
-    // x = k ln 2 + r with |r| <= ln 2 / 2; the Taylor sum of r converges in 18 terms.
+    // Split x into k ln 2 + r with |r| <= (ln 2) / 2, so that e^x = 2^k * e^r. Because r is small,
+    // 18 terms of the Taylor series are enough for e^r.
     const double scaled = x * 1.44269504088896340736;
     const auto k = static_cast<std::int64_t>(scaled + (scaled < 0 ? -0.5 : 0.5));
     const double r = (x - static_cast<double>(k) * ln2_high) - static_cast<double>(k) * ln2_low;

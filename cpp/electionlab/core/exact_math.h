@@ -13,7 +13,8 @@ double log(double x);
 /// e to the power x for |x| <= 700, with a relative error below 1e-14.
 double exp(double x);
 
-/// The x with P(N(0, 1) <= x) = p, 0 < p < 1 (Acklam's rational fit, relative error below 1.2e-9).
+/// The inverse of the standard normal distribution function, for 0 < p < 1. It uses Acklam's
+/// rational approximation, whose relative error is below 1.2e-9.
 double normal_quantile(double p);
 
 }  // namespace electionlab::exact

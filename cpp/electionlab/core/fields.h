@@ -105,7 +105,8 @@ inline constexpr bool is_list<std::vector<T>> = !std::same_as<T, NodeId> && !std
 
 struct AnyField {
     template <class T>
-    operator T() const;  // the conversion only exists in unevaluated code
+    // This operator needs no definition, because it is used only in unevaluated expressions.
+    operator T() const;
 };
 template <std::size_t>
 using AnyFieldAt = AnyField;
@@ -199,7 +200,9 @@ void hash_into(std::uint64_t& hash, const T& value) {
         for (const std::uint64_t word : value.words()) {
             hash_word(hash, word);
         }
-    } else {  // a list; its length comes first, so that adjacent lists cannot run together
+    } else {
+        // The value is a list. Hash its length first, so that the lists [1], [2, 3] and the lists
+        // [1, 2], [3] give different hashes.
         hash_word(hash, value.size());
         for (const auto& item : value) {
             hash_into(hash, item);
@@ -254,8 +257,9 @@ Value to_value(const T& value) {
 
 // --- parsing the fields that a user gives ---
 
-/// Parses a value that `check_value` has accepted. Missing fields keep their current values. It is
-/// not inlined, because GCC 12 would give a false warning about an empty `std::optional`.
+/// Parses `value` into `field`. `check_value` must have accepted the value. Members of a struct
+/// that the value does not mention are left unchanged. This function is not inlined, because GCC 12
+/// would give a false warning about an empty `std::optional`.
 template <class T>
 EL_SMALL void from_value(const Value& value, T& field) {
     if constexpr (HasFields<T>) {
@@ -280,7 +284,8 @@ EL_SMALL void from_value(const Value& value, T& field) {
     } else if constexpr (detail::is_optional<T>) {
         field.reset();
         if (!value.is_null()) {
-            typename T::value_type inner{};  // clang 14 rejects emplace() for this type
+            // Build the value in a temporary, because clang 14 rejects emplace() for this type.
+            typename T::value_type inner{};
             from_value(value, inner);
             field = std::move(inner);
         }

@@ -11,7 +11,8 @@ namespace electionlab {
 
 // The header of a list. The ids follow it in the same allocation.
 struct IdList::Block {
-    // Atomic, because forks of a cluster may run in different threads.
+    // The reference count is atomic, because copies of a cluster share lists and may run in
+    // different threads.
     std::atomic<std::uint32_t> references;
     std::uint32_t size;
     std::uint32_t size_class;
@@ -20,8 +21,8 @@ struct IdList::Block {
     NodeId* ids() { return reinterpret_cast<NodeId*>(this + 1); }
 };
 
-// A per-thread pool with one free list for each power of two. A block that another thread frees
-// joins that thread's pool.
+// A per-thread pool of memory blocks. Capacities are powers of two, and each capacity has its own
+// free list. A freed block joins the pool of the thread that frees it.
 class IdList::Pool {
  public:
     ~Pool() {
@@ -63,8 +64,8 @@ class IdList::Pool {
         static thread_local Pool pool;
         return pool;
     }
-    // Whether this thread's pool still exists. Lists that outlive it, during static destruction,
-    // are freed directly.
+    // Whether this thread's pool still exists. During static destruction a list can outlive the
+    // pool, and its block is then freed directly.
     static bool& alive() {
         static thread_local bool alive = true;
         return alive;

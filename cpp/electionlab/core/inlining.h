@@ -7,8 +7,10 @@
 #if defined(__GNUC__) && !defined(__wasm__)
 #define EL_COLD [[gnu::noinline]]
 #define EL_HOT [[gnu::always_inline]] inline
-#define EL_FLAT [[gnu::flatten]]               // inlines all callees, except the cold ones
-#define EL_SMALL [[gnu::cold, gnu::noinline]]  // for setup code, which is optimised for size
+// EL_FLAT inlines all calls inside a function, except calls to EL_COLD functions.
+#define EL_FLAT [[gnu::flatten]]
+// EL_SMALL marks setup code, which is optimised for size instead of speed.
+#define EL_SMALL [[gnu::cold, gnu::noinline]]
 #else
 #define EL_SMALL
 #define EL_COLD

@@ -84,7 +84,7 @@ std::string listed(const std::vector<std::string>& names, std::string_view quote
 }  // namespace
 
 std::string closest(std::string_view given, const std::vector<std::string>& names) {
-    // Longer names are truncated, because the comparison takes quadratic time.
+    // Compare only the first 100 characters of a name, because the comparison takes quadratic time.
     constexpr std::size_t longest = 100;
     constexpr double near = 0.7;
     std::string found;

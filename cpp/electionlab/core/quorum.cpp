@@ -13,8 +13,8 @@ namespace {
 constexpr NodeId max_to_enumerate = 20;
 constexpr std::int64_t longest_side = 32;  // the most rows or columns of a grid quorum
 
-// The quorum size if any nodes of that number form a quorum. Returns 0 for weighted or listed
-// quorums.
+// If `q` only counts nodes, returns how many nodes a quorum needs. Returns 0 if `q` uses weights or
+// an explicit list of quorums.
 std::int64_t count_of(const Quorum& q, NodeId nodes) {
     return q.kind == Quorum::Kind::majority   ? static_cast<std::int64_t>(quorum_size(nodes))
            : q.kind == Quorum::Kind::at_least ? q.needed

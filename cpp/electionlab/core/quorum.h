@@ -1,4 +1,5 @@
-// Quorum rules. All protocols count votes through this header, and none computes n / 2 + 1 itself.
+// Quorum rules. All protocols count votes with these functions, so that the definition of a
+// majority exists in only one place.
 #pragma once
 
 #include <cstddef>
@@ -23,8 +24,9 @@ constexpr bool has_quorum(std::size_t count, std::size_t nodes) {
 /// option.
 ///
 /// `validate` rejects a system with two disjoint quorums, because both could decide. Set `unsafe`
-/// to allow this. In Flexible Paxos, each of the two systems may be unsafe by itself, and
-/// `intersect` tests that they overlap with each other.
+/// to allow such a system. Flexible Paxos uses one system for each of its two phases. Each may have
+/// disjoint quorums, but every quorum of one phase must intersect every quorum of the other, which
+/// `intersect` tests.
 struct Quorum {
     enum class Kind : std::uint8_t { majority, at_least, weighted, listed };
     friend constexpr std::string_view enum_name(Kind which) {
@@ -33,17 +35,20 @@ struct Quorum {
     }
 
     Kind kind = Kind::majority;
-    /// the number of nodes (`at_least`) or the weight (`weighted`) needed
+    /// The threshold for a quorum. It is a number of nodes for the kind `at_least`, and a total
+    /// weight for the kind `weighted`.
     std::int64_t needed = 0;
-    std::vector<std::int64_t> weights;  ///< for `weighted`: each node's weight, from node 1 on
-    std::vector<IdList> sets;  ///< for `listed`: any superset of one of these sets is a quorum
-    bool unsafe = false;       ///< allows disjoint quorums
+    /// Each node's weight, starting with node 1. Only the kind `weighted` uses it.
+    std::vector<std::int64_t> weights;
+    /// The quorums of the kind `listed`. Any superset of one of these sets is also a quorum.
+    std::vector<IdList> sets;
+    bool unsafe = false;  ///< allows disjoint quorums
 
     EL_FIELDS(Quorum, kind, needed, weights, sets, unsafe)
 
     static Quorum at_least(std::int64_t nodes) { return {Kind::at_least, nodes, {}, {}, false}; }
-    /// A quorum needs a total weight of at least `least`. If `least` is 0, it needs more than half
-    /// of all weight.
+    /// Creates a system in which a quorum needs a total weight of at least `least`. If `least` is
+    /// 0, a quorum needs more than half of the sum of all weights.
     static Quorum weighted(std::vector<std::int64_t> node_weights, std::int64_t least = 0);
     static Quorum of_sets(std::vector<IdList> quorums) {
         return {Kind::listed, 0, {}, std::move(quorums), false};

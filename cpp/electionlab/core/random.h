@@ -1,4 +1,5 @@
-// Counter-based random streams: draw i of stream k is a pure function of (k, i).
+// Counter-based random streams. The i-th number of a stream is computed directly from the stream's
+// key and from i, so a stream has no mutable state.
 //
 // The generator is SplitMix64 with its published constants (Steele, Lea and Flood, "Fast Splittable
 // Pseudorandom Number Generators", OOPSLA 2014). A bounded draw is the high word of a 64 x 64 bit
@@ -26,17 +27,23 @@ inline constexpr std::uint64_t golden_gamma = 0x9e3779b97f4a7c15ULL;
 /// The purpose of a random stream. The golden traces depend on these numbers, so append new
 /// purposes and never renumber.
 enum class Purpose : std::uint32_t {
-    network = 1,  ///< loss, duplication, delay and reordering of a node's messages
-    timer = 2,    ///< timeouts; `extra` is the timer's number
+    /// Decides the loss, duplication, delay and reordering of a node's messages.
+    network = 1,
+    /// Draws timeouts. Each timer has its own stream, selected by the timer's index.
+    timer = 2,
     timer_lateness = 3,
     disk = 4,
     processing = 5,
     start = 6,
-    fault_plan = 7,  ///< `extra` is the plan's number
+    /// Draws the times and targets of random faults. Each `FaultPlan` has its own stream.
+    fault_plan = 7,
     fault_target = 8,
-    scenario = 9,  ///< a trial's own choices, such as when between heartbeats the leader crashes
+    /// Random choices of the scenario, such as the time of the leader's crash within a heartbeat
+    /// interval.
+    scenario = 9,
     clock = 10,
-    protocol = 11,  ///< a protocol's own draws; `extra` is the node's number of crashes
+    /// Random numbers that a protocol's handlers use. A node gets a new stream after each crash.
+    protocol = 11,
 };
 
 /// A stream of random 64-bit words. Its key identifies the trial, the node and the purpose.
@@ -88,7 +95,8 @@ constexpr bool chance(std::uint64_t word, double p) {
     if (p <= 0) {
         return false;
     }
-    // Compare with 53 bits, so that both sides are exact as doubles.
+    // Use only the top 53 bits of the word, because a double represents those exactly. The constant
+    // is 2^53.
     return static_cast<double>(word >> 11) < p * 9007199254740992.0;
 }
 

@@ -36,7 +36,8 @@ class SharedList {
         if (items_ == nullptr || items_.use_count() != 1) {
             items_ = std::make_shared<std::vector<T>>(begin(), end());
         }
-        // Order our writes after the reads of other threads that have since released the items.
+        // Another thread may have read the items just before it dropped its reference. The fence
+        // ensures that those reads happen before the caller's writes.
         std::atomic_thread_fence(std::memory_order_acquire);
         return *items_;
     }
@@ -62,8 +63,8 @@ template <class T>
 inline constexpr bool is_list<SharedList<T>> = true;
 }  // namespace detail
 
-/// Caches the result of a function for the most recent list, so that copies of that list share one
-/// computation.
+/// Caches the result of a function for the list that it was last called with. Copies of that list
+/// share its storage, so they get the cached result too.
 template <class T, class Result>
 class ListCache {
  public:
@@ -71,7 +72,9 @@ class ListCache {
     const Result& of(const SharedList<T>& list, const Make& make) {
         if (!is_cached_ || !list.shares_with(list_)) {
             result_ = make(list);
-            list_ = list;  // holding a reference keeps another list from reusing its address
+            // Keep a reference to the list, so that a different list cannot get the same address
+            // and be mistaken for it.
+            list_ = list;
             is_cached_ = true;
         }
         return result_;

@@ -52,7 +52,8 @@ void write_number(std::string& out, double number) {
     const std::string_view text(buffer.data(), static_cast<std::size_t>(end - buffer.data()));
     out += text;
     if (text.find_first_of(".e") == std::string_view::npos) {
-        out += ".0";  // so that a JSON parser reads it back as a float
+        // Add a decimal point, so that a JSON parser reads the number back as a float.
+        out += ".0";
     }
 }
 

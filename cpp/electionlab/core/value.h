@@ -30,8 +30,8 @@ class Value {
     Value(std::string v) : data_(std::move(v)) {}
     Value(List v) : data_(std::move(v)) {}
     Value(Dict v) : data_(std::move(v)) {}
-    // These are defined out of line, because they recurse through the variant and would be slow to
-    // compile in every source file.
+    // The copy and move operations and the destructor are defined in value.cpp, because they are
+    // recursive and would be slow to compile in every source file.
     Value(const Value&);
     Value(Value&&) noexcept;
     Value& operator=(const Value&);
@@ -53,7 +53,8 @@ class Value {
     /// The keys of a dictionary, in their order.
     [[nodiscard]] std::vector<std::string> keys() const;
 
-    /// One-line JSON with the keys in their order; NaN and infinities print as null.
+    /// Formats the value as JSON on one line, keeping the order of keys. NaN and infinities become
+    /// null.
     [[nodiscard]] std::string to_json() const;
 
     friend bool operator==(const Value& a, const Value& b);

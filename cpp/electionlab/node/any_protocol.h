@@ -31,23 +31,31 @@ class AnyProtocol {
  public:
     /// The optional features that a protocol has.
     struct Has {
-        bool randomness = false;  ///< its handlers read `context.random`
-        bool invariants = false;  ///< it has invariants of one node across an event
-        bool properties = false;  ///< it has properties of all nodes together
+        /// The protocol's handlers draw random numbers from `context.random`.
+        bool randomness = false;
+        /// The protocol defines invariants, which compare one node before and after an event.
+        bool invariants = false;
+        /// The protocol defines properties, which are conditions on all nodes at one moment.
+        bool properties = false;
         bool commands = false;
-        bool epochs = false;  ///< it declares which of its fields are epochs
-        /// Its state counts its random draws, so the checker can enumerate their outcomes.
+        /// The protocol declares which of its fields hold epochs (terms or ballots).
+        bool epochs = false;
+        /// Each node counts its random draws in its state, so the model checker can try every
+        /// outcome of a draw.
         bool counted_draws = false;
-        bool stale = false;  ///< it can identify messages that will never have an effect
-        /// Its handlers may have side effects (a Python handler may print), so they must run only
-        /// once.
+        /// The protocol can identify stale messages, which will never have an effect.
+        bool stale = false;
+        /// The protocol's handlers may have side effects (a Python handler may print), so the
+        /// engine must not run them a second time to write the trace.
         bool side_effects = false;
-        bool log = false;  ///< it replicates a log
+        /// The protocol replicates a log.
+        bool log = false;
     };
     /// The size of the storage that the caller provides to `make_context`.
     static constexpr std::size_t context_size = sizeof(Context<int>);
 
-    /// In a node's state, the disk is at offset 0 and the memory at offset `memory_at`.
+    /// A node's state is one block of bytes. Its durable part (`disk`) is at offset 0, and its
+    /// volatile part (`memory`) is at offset `memory_at`.
     AnyProtocol(const ValueType& disk, const ValueType& memory, const ValueType& message,
                 std::size_t memory_at, const Has& has)
         : disk_(&disk),
@@ -72,8 +80,8 @@ class AnyProtocol {
                                                         NodeId members) const = 0;
 
     // --- options ---
-    /// Parses and validates the options, and fills in defaults. Throws `InvalidArgument` for a bad
-    /// one.
+    /// Parses and validates the options, and fills in defaults. Throws `InvalidArgument` if an
+    /// option is invalid.
     [[nodiscard]] virtual std::shared_ptr<const void> read_options(const Value& given,
                                                                    NodeId nodes) const = 0;
     [[nodiscard]] virtual Value options_to_value(const void* options) const = 0;
@@ -82,14 +90,14 @@ class AnyProtocol {
     [[nodiscard]] virtual Duration longest_option(const void* options) const = 0;
     [[nodiscard]] virtual WriteRules write_rules(const void* options) const = 0;
 
-    // --- handlers, which return the node's view after the event ---
-    /// Constructs the protocol's `Context` in the storage `at`. The engine reuses it, and updates
-    /// its `ContextBase` part before each event.
+    // --- event handlers; each returns the node's role, leader and epoch after the event ---
+    /// Constructs the protocol's `Context` in the storage `at`. The engine reuses this context for
+    /// all events, and updates its `ContextBase` part before each one.
     virtual ContextBase& make_context(void* at, const void* options,
                                       const ContextBase& base) const = 0;
     [[nodiscard]] virtual std::unique_ptr<EffectBuffer> make_effects() const = 0;
-    /// Sets `disk` to its contents before the first start. `leader` is the initial leader of a warm
-    /// start, or `no_node`.
+    /// Sets `disk` to its contents before the node's first start. `leader` is the node that leads
+    /// from the beginning (a warm start), or `no_node` if the cluster starts without a leader.
     virtual void initial_disk(void* disk, const void* options, NodeId node,
                               NodeId leader) const = 0;
     virtual void empty_disk(void* disk, const void* options, NodeId node) const = 0;
@@ -103,16 +111,19 @@ class AnyProtocol {
                             const Value& fields, EffectBuffer&) const = 0;
     [[nodiscard]] virtual View view(const void* state, const ContextBase&) const = 0;
 
-    // --- manual changes; the caller has checked the values against the description ---
+    // --- changes that a user makes by hand, with values that the caller has validated ---
     /// Builds a message of the kind with index `kind`. Missing fields are 0, false or empty.
     virtual void make_message(void* message, std::size_t kind, const Value& fields) const = 0;
     /// Sets a field of a node's disk or memory. Returns false if there is no such field.
     virtual bool set_field(void* state, const ContextBase&, std::string_view name,
                            const Value& value) const = 0;
 
-    // --- safety checks, which return one bit per violation, in the order of the description ---
-    /// Checks the invariants across one event. `published` is the disk state that the node's
-    /// earlier messages may depend on.
+    // --- safety checks ---
+    // Each check returns a bit mask. Bit i is set if the i-th invariant or property in `describe()`
+    // is violated.
+    /// Checks the invariants of one node across one event. `before` and `published` describe the
+    /// node before the event, where `published` is the disk state that its earlier messages may
+    /// depend on. `after` and `disk` describe the node after the event.
     [[nodiscard]] virtual std::uint64_t broken_invariants(const void* published, const View& before,
                                                           const void* disk,
                                                           const View& after) const = 0;
@@ -126,12 +137,14 @@ class AnyProtocol {
         const void* options, std::span<const View> views) const = 0;
 
     // --- only for a protocol that has a log ---
-    /// The node's entries, each as {index, term, label, committed, applied, snapshot}.
+    /// Returns the entries of the node's log, each as a dictionary with the keys index, term,
+    /// label, committed, applied and snapshot.
     [[nodiscard]] virtual Value log(const void* /*state*/) const { return {}; }
     /// Clears the memory of a crashed node, except for the fields that the log invariants need. The
     /// disk must already be in its state after the crash.
     virtual void forget(void* /*state*/, bool /*was_writing*/) const {}
-    /// The members according to this node; null if membership never changes.
+    /// Returns the cluster membership that this node currently uses, or null if the protocol has no
+    /// membership changes.
     [[nodiscard]] virtual const Configuration* configuration(const void* /*state*/) const {
         return nullptr;
     }
@@ -139,14 +152,15 @@ class AnyProtocol {
     // --- the trace ---
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;
 
-    // --- for the checker; the `find_` functions append in field order ---
+    // --- for the model checker ---
+    // The `find_` functions append every timestamp or epoch in a value to `found`, in field order.
     enum class Part : std::uint8_t { disk, memory, message };
     virtual void find_instants(Part part, void* value, std::vector<Instant*>& found) const = 0;
     virtual void find_epochs(Part part, void* value, std::vector<Epoch>& found) const = 0;
     /// Adds `by` to every nonzero epoch in the value.
     virtual void raise_epochs(Part, void* /*value*/, Epoch /*by*/) const {}
-    /// Renames node i to names[i - 1] in the value. Does nothing unless the protocol defines
-    /// `symmetric`.
+    /// Replaces each node id i in the value with names[i - 1], for the checker's symmetry
+    /// reduction. Does nothing unless the protocol defines `symmetric`.
     virtual void rename(Part part, void* value, std::span<const NodeId> names) const = 0;
     [[nodiscard]] virtual bool is_symmetric(const void* options) const = 0;
     [[nodiscard]] virtual bool is_stale(const void* state, const ContextBase&,

@@ -1,4 +1,4 @@
-// The members of a cluster whose membership can change (Raft, section 6).
+// The members of a cluster whose membership can change (Raft paper, section 6).
 #pragma once
 
 #include "electionlab/core/fields.h"
@@ -11,8 +11,10 @@ struct Configuration {
     using Nodes = NodeSet<64>;
 
     Nodes voters{};
-    Nodes old_voters{};  ///< empty except in a joint configuration
-    Nodes learners{};    ///< receive the log, but do not count towards a quorum
+    /// The previous voters during a membership change by joint consensus. Otherwise it is empty.
+    Nodes old_voters{};
+    /// The nodes that receive the log but do not count towards a quorum.
+    Nodes learners{};
     EL_FIELDS(Configuration, voters, old_voters, learners)
 
     [[nodiscard]] bool empty() const { return voters == Nodes{}; }

@@ -28,8 +28,8 @@ struct KindInfo {
     }
 };
 
-/// Encodes, prints and hashes the messages of a type. It is specialised for variants below, and
-/// Python protocols provide their own specialisation.
+/// Encodes, prints and hashes a protocol's messages. This template is specialised for variants
+/// below, and Python protocols provide their own specialisation.
 template <class Message>
 struct MessageTraits;
 
@@ -57,8 +57,8 @@ EL_SMALL std::vector<KindInfo> message_kinds(std::type_identity<std::variant<Kin
     return {KindInfo{std::string(Kinds::type_name), field_infos<Kinds>()}...};
 }
 
-/// Builds a command from a name and fields that `check_command` has accepted. It is specialised for
-/// variants below, and Python protocols provide their own specialisation.
+/// Builds a command from a name and fields that `check_command` has accepted. This template is
+/// specialised for variants below, and Python protocols provide their own specialisation.
 template <class Command>
 struct CommandTraits;
 
@@ -82,7 +82,8 @@ struct CommandTraits<std::variant<Kinds...>> {
     }
 };
 
-/// Throws `InvalidArgument` unless one of the kinds has this name and exactly these fields.
+/// Validates a command. Throws `InvalidArgument` unless `name` is one of the `kinds` of command and
+/// `fields` matches the fields of that kind.
 void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
                    const Value& fields);
 

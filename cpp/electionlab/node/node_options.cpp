@@ -24,8 +24,8 @@ void check_change(const OptionInfo& option, const Value& before, const Value& af
                 "describes the whole cluster, so it cannot differ between nodes or change; pass it "
                 "to the protocol");
     }
-    // A duration of 0 usually turns a feature off. Switching it on a running node would leave the
-    // feature's timers and state behind.
+    // A duration of 0 usually turns a feature off. A running node must not turn a feature on or
+    // off, because its timers and state would no longer match its options.
     const bool switches = option.type == "ms" && (before == Value(0.0) || after == Value(0.0));
     if (running && (option.scope == OptionScope::restart || switches)) {
         invalid(option.name, show(after),

@@ -36,18 +36,26 @@ namespace electionlab {
 
 /// Whether one node may have its own value of an option, and when that value may change.
 enum class OptionScope : std::uint8_t {
-    cluster,  ///< the same at all nodes: lists, quorums, and those in `Options::cluster_wide`
-    restart,  ///< may change while the node is down; this is the default
-    live,     ///< may change at any time: durations, and those in `Options::live`
+    /// The option must be the same at all nodes. This applies to lists, quorums and the options
+    /// named in `Options::cluster_wide`.
+    cluster,
+    /// A node's value may change only while the node is down. This is the default.
+    restart,
+    /// A node's value may change at any time. This applies to durations and to the options named in
+    /// `Options::live`.
+    live,
 };
 
 /// The description of one option, for the documentation and for Python.
 struct OptionInfo {
-    std::string name;  ///< includes the unit, as in election_timeout_ms
-    std::string type;  ///< range_ms, ms, integer, number, boolean, choice, list, quorum, mutations
+    /// The option's name, which includes its unit, as in election_timeout_ms.
+    std::string name;
+    /// One of range_ms, ms, integer, number, boolean, choice, list, quorum and mutations.
+    std::string type;
     Value default_value;
     std::string doc;
-    std::vector<std::string> choices;  ///< the allowed names, for a choice or for mutations
+    /// The allowed values, if the type is "choice" or "mutations".
+    std::vector<std::string> choices;
     OptionScope scope = OptionScope::restart;
 };
 
@@ -122,7 +130,9 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
                     "must be at most " + std::to_string(std::numeric_limits<T>::max()));
         }
         option = static_cast<T>(*i);
-    } else if constexpr (HasFields<T>) {  // a struct is given as (1, 2) or {"term": 1, "index": 2}
+    } else if constexpr (HasFields<T>) {
+        // A struct can be given as a list, such as (1, 2), or as a dictionary, such as {"term": 1,
+        // "index": 2}.
         const auto* list = value.get_if<Value::List>();
         std::size_t at = 0;
         T::for_each_field(option, [&](std::string_view field, auto& target) {
@@ -189,8 +199,9 @@ std::vector<std::string> option_warnings(const Options& options) {
     }
 }
 
-/// Returns a warning if the heartbeat interval is not shorter than the timeout `silence`, whose
-/// option is called `name`. Such a cluster would suspect its leader and hold elections forever.
+/// Returns a warning if the heartbeat interval is not shorter than `silence`, the timeout after
+/// which followers suspect the leader. Such a cluster would hold elections forever. `name` is the
+/// name of the timeout's option.
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {

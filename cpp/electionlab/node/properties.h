@@ -14,8 +14,8 @@
 
 namespace electionlab {
 
-/// The part of a node that others can observe: its view, and the disk state that its messages may
-/// depend on.
+/// The part of a node that other nodes can observe. It consists of the node's view (role, leader
+/// and epoch) and the disk state that its messages may depend on.
 template <class P>
 struct Observable {
     const typename P::Disk& disk;
@@ -34,13 +34,16 @@ struct Invariant {
 struct Change {
     /// The only node whose handler has run, or `no_node` if anything may have changed.
     NodeId node = no_node;
-    bool observable = true;  ///< its disk or view may have changed, not just its memory
+    /// Whether that node's disk or view may have changed. If false, only its memory has changed.
+    bool observable = true;
 };
 
-/// A non-owning accessor for the type-erased states of all actors.
+/// Gives access to the type-erased states of all nodes, including services. It does not own the
+/// states.
 class AllStates {
  public:
-    /// `first` is node 1's state, and the others follow every `stride` bytes.
+    /// Uses states that are stored in one array. `first` points to node 1's state, and consecutive
+    /// states are `stride` bytes apart.
     AllStates(const void* first, std::size_t stride, Change change = {})
         : first_(static_cast<const std::byte*>(first)), stride_(stride), change_(change) {}
     explicit AllStates(const void* const* each) : each_(each) {}
@@ -49,7 +52,8 @@ class AllStates {
         return each_ != nullptr ? static_cast<const std::byte*>(each_[node - 1]) + offset_
                                 : first_ + stride_ * (node - 1);
     }
-    /// The states of a wrapped protocol, which begin `offset` bytes into these.
+    /// For a protocol that wraps another one, returns the states of the inner protocol. Each inner
+    /// state begins `offset` bytes into the outer state.
     [[nodiscard]] AllStates inner(std::size_t offset) const {
         AllStates states = *this;
         if (each_ != nullptr) {
@@ -63,13 +67,15 @@ class AllStates {
 
  private:
     const void* const* each_ = nullptr;
-    std::size_t offset_ = 0;  // added to each pointer in `each_`
+    // A byte offset that is added to each pointer in `each_`.
+    std::size_t offset_ = 0;
     const std::byte* first_ = nullptr;
     std::size_t stride_ = 0;
     Change change_;
 };
 
-/// A non-owning view of every actor's state and `View` at one moment.
+/// The state and the `View` of every member and service at one moment, as a property check sees
+/// them. This class does not own the data.
 ///
 /// A node that is down has the role `down`, an empty memory, and the disk that it will restart
 /// with.
@@ -95,7 +101,8 @@ class AllNodes {
     /// The views of all actors, starting with node 1.
     [[nodiscard]] std::span<const View> views() const { return views_; }
 
-    /// Whether a node's state or view may have changed since all properties held.
+    /// Whether a node's state or view may have changed since the last check at which all properties
+    /// held.
     [[nodiscard]] bool changed(NodeId node) const {
         return states_.change().node == no_node || states_.change().node == node;
     }
@@ -106,9 +113,10 @@ class AllNodes {
     }
     /// Whether any node's disk or view may have changed.
     [[nodiscard]] bool observable_changed() const { return states_.change().observable; }
-    /// Whether `holds(node)` is true for every member. Members that have not changed are skipped.
-    /// So `holds` may depend only on that node's state and view, and on the disk of `service` if
-    /// one is given. It may also compare the node with others, if the comparison is symmetric.
+    /// Whether `holds(node)` is true for every member. To save time, members that have not changed
+    /// since the last successful check are skipped. `holds` may therefore depend only on that
+    /// node's state and view, and on the disk of `service` if one is given. It may also compare the
+    /// node with other nodes, if the comparison is symmetric.
     template <class Holds>
     [[nodiscard]] bool every_member(const Holds& holds, NodeId service = no_node) const {
         const NodeId only = states_.change().node;

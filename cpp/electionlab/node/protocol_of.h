@@ -167,7 +167,8 @@ class ProtocolOf final : public AnyProtocol {
                                     [[maybe_unused]] const void* disk,
                                     [[maybe_unused]] const View& after) const override {
         if constexpr (has_invariants) {
-            static constexpr auto invariants = P::invariants();  // constexpr, so the checks inline
+            // The array is constexpr, so that the compiler can inline the checks.
+            static constexpr auto invariants = P::invariants();
             const Observable<P> known{*static_cast<const Disk*>(published), before};
             const Observable<P> now{*static_cast<const Disk*>(disk), after};
             return [&]<std::size_t... i>(std::index_sequence<i...>) {
@@ -285,8 +286,8 @@ class ProtocolOf final : public AnyProtocol {
         return static_cast<const PContext&>(context);
     }
 
-    // Runs a handler and returns the new view. Also records whether the handler's messages publish
-    // a changed disk state.
+    // Runs a handler and returns the node's new view. It also records whether the handler sends
+    // messages after the disk has changed, because the invariants must then be checked.
     template <class Handler>
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {

@@ -10,18 +10,25 @@ namespace electionlab {
 
 /// How a randomised timeout is drawn from its range. Each policy occurs in a real system.
 enum class TimeoutPolicy : std::uint8_t {
-    redrawn,     ///< drawn again whenever the timer is armed (Raft, section 5.2)
-    drawn_once,  ///< drawn once each time the node starts
-    /// Drawn again at every tick after `min`. The timer fires once the elapsed time exceeds the
-    /// draw.
+    /// The timeout is drawn again whenever the timer is armed (Raft paper, section 5.2).
+    redrawn,
+    /// The timeout is drawn once each time the node starts.
+    drawn_once,
+    /// Once `min` has elapsed, a new timeout is drawn at every tick. The timer fires as soon as the
+    /// elapsed time exceeds the latest draw.
     redrawn_each_tick,
-    quantised,  ///< a whole number of ticks of the node's own ticker
-    /// Redrawn and rounded to whole ticks, so both ends of the range are half as likely (LogCabin).
+    /// The timeout is a random whole number of ticks of a periodic ticker that runs on the node.
+    quantised,
+    /// The timeout is drawn whenever the timer is armed, and is rounded to whole ticks, as in
+    /// LogCabin. The shortest and the longest value are therefore half as likely as the others.
     rounded,
-    quantised_per_term,  ///< quantised, but kept until the term changes or the node restarts (etcd)
+    /// Like `quantised`, but the node keeps its draw until the term changes or the node restarts,
+    /// as in etcd.
+    quantised_per_term,
 };
 
-/// The timeout of a timer, measured on the node's own clock. An untimed check ignores it.
+/// The timeout of a timer, measured on the node's own clock. The model checker ignores the timeout
+/// when it runs without time.
 struct TimerSpec {
     Duration min;
     Duration max;

@@ -80,7 +80,9 @@ const ValueType& value_type() {
     return type;
 }
 
-/// The storage of one node: its state (disk and memory), its published disk and its stable disk.
+/// The layout of one node's storage. It holds the node's disk and memory, and two more copies of
+/// the disk. The "stable" copy is what would survive a crash, and the "published" copy is what the
+/// messages sent so far may depend on.
 class NodeType final : public ValueType {
  public:
     /// The disk is at offset 0, and the memory at offset `memory_at`.

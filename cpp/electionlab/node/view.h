@@ -9,14 +9,16 @@
 
 namespace electionlab {
 
-/// A node's role. The simulator sets `down` and `paused`, and the protocol reports the others.
+/// A node's role. The simulator sets `down` and `paused`, and the protocol reports the other roles.
 enum class Role : std::uint8_t { follower, candidate, leader, down, paused, service };
 
 /// The protocol-independent summary of a node's state.
 struct View {
     Role role = Role::follower;
-    NodeId leader = no_node;  ///< the leader that this node follows, or itself if it leads
-    Epoch epoch = 0;          ///< its term or ballot, or 0 if the protocol has no epochs
+    /// The leader that this node follows. A leader has its own id here.
+    NodeId leader = no_node;
+    /// The node's term or ballot, or 0 if the protocol has no epochs.
+    Epoch epoch = 0;
 
     [[nodiscard]] constexpr bool leads() const { return role == Role::leader; }
 

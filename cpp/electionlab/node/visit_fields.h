@@ -38,9 +38,10 @@ void for_each_instant(T& value, Visit&& visit) {
     }
 }
 
-/// A protocol that declares which of its fields are epochs (terms, ballot rounds), by struct name
-/// and field name. Its behaviour must not change if the same number is added to every nonzero
-/// epoch. An epoch of 0 means "none" and is never shifted.
+/// A protocol that declares which of its fields hold epochs (terms, ballot rounds). Its function
+/// `is_epoch` takes the names of a struct and a field. The protocol's behaviour must not change if
+/// the same number is added to every nonzero epoch. An epoch of 0 means "none" and is never
+/// shifted.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;
@@ -64,7 +65,8 @@ void for_each_epoch(T& value, Visit&& visit) {
         if (value) {
             for_each_epoch<P>(*value, visit);
         }
-    } else if constexpr (!std::is_const_v<T> && requires { value.last_index(); }) {  // a Log
+    } else if constexpr (!std::is_const_v<T> && requires { value.last_index(); }) {
+        // The value is a replicated log, whose entries can be changed only through `rewrite`.
         value.rewrite([&](auto& entry) { for_each_epoch<P>(entry, visit); });
     } else if constexpr (detail::is_list<Plain>) {
         for (auto& item : value) {
@@ -85,7 +87,8 @@ void rename_nodes(T& value, std::span<const NodeId> names) {
     } else if constexpr (HasFields<T>) {
         T::for_each_field(value,
                           [&](std::string_view, auto& field) { rename_nodes(field, names); });
-    } else if constexpr (requires { T::capacity; }) {  // a NodeSet
+    } else if constexpr (requires { T::capacity; }) {
+        // The value is a `NodeSet`.
         T renamed;
         value.for_each([&](NodeId node) { renamed.insert(names[node - 1]); });
         value = renamed;
@@ -100,7 +103,7 @@ void rename_nodes(T& value, std::span<const NodeId> names) {
     } else if constexpr (requires {
                              value.last_index();
                              value.begin();
-                         }) {  // a Log
+                         }) {  // the value is a replicated log
         value.rewrite([&](auto& entry) { rename_nodes(entry, names); });
     } else if constexpr (detail::is_list<T> || std::same_as<T, std::vector<NodeId>>) {
         for (auto& item : value) {

@@ -12,8 +12,9 @@
 namespace electionlab {
 namespace {
 
-// The symbolic targets that are allowed, as the number of the last allowed `Target`. Only the
-// action of a `when` may use `trigger`.
+// Which symbolic targets, such as "leader" or "random", a parser accepts. Each value is the number
+// of the last accepted `Target`. `untriggered` accepts all but "trigger", which only the action
+// inside a `when` may use.
 enum class Targets : std::uint8_t { none, leader, untriggered = 3, all };
 Action read_action(const Value& value, const ActionScope& scope, Targets targets);
 
@@ -101,7 +102,8 @@ void read_target(Action& action, Reader& in, const ActionScope& scope, Targets t
     action.node = action.target == Target::node ? node : no_node;
 }
 
-// Reads the name under `key` and returns its index in `all`, a list of names or of named items.
+// Reads the name under `key` and returns its index in `all`. The elements of `all` are either
+// strings or structs with a `name`.
 template <class Named>
 std::uint32_t read_name(Reader& in, std::string_view key, const std::vector<Named>& all) {
     const std::string text = in.text(key, "");
@@ -140,7 +142,8 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Restricts all fields that hold node ids to the nodes that exist in this cluster.
+// Returns the field descriptions with narrower bounds, so that a field that holds node ids accepts
+// only the nodes of this cluster.
 std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
     for (FieldInfo& field : fields) {
         const bool is_node = field.high == std::numeric_limits<NodeId>::max();
@@ -244,7 +247,8 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
     if (const Value& interval = in.take("interval_ms"); !interval.is_null()) {
         plan.interval = Distribution::from_value(interval, "plan.interval_ms");
     }
-    // Test the largest possible draw, because an interval that is always 0 would stop time.
+    // Reject an interval whose largest possible value is 0, because the action would repeat forever
+    // without time advancing.
     if (std::max(plan.interval.draw(0), plan.interval.draw(~std::uint64_t{0})).ns == 0) {
         invalid("plan.interval_ms", "0", "must be above 0");
     }
@@ -288,8 +292,8 @@ bool has_links(ActionKind kind) {
     return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
-// Reads the senders and receivers, which must be given together. An action on a message in flight
-// may omit either one.
+// Reads an action's senders and receivers. If one of the two is given, the other is required too,
+// except in an action on a message in flight.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
     const Value& sender = in.take("sender");
     const Value& receiver = in.take("receiver");
@@ -419,7 +423,8 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
                                    {"clock", "set_clock"},
                                    {"disk", "set_disk"},
                                    {"plan", "at_random"}}) {
-        name = name == old ? now : name;  // older trace files and scenarios use these names
+        // Translate the action names that older trace files and scenarios use.
+        name = name == old ? now : name;
     }
     action.kind = value_named<ActionKind>(kind_only.name("action"), name);
     Reader in(value, std::string(enum_name(action.kind)));

@@ -1,8 +1,9 @@
 // A calendar queue (Brown 1988), used as the event queue when many events are pending.
 //
-// Time is divided into buckets of equal length, called days. Today's keys are in a heap, the next
-// days are unsorted lists in a ring, and keys beyond the ring are in an overflow heap. In the worst
-// case a key passes through both heaps. The length of a day adapts to the observed rate of events.
+// Time is divided into buckets of equal length, called days. The keys (events) of the current day
+// are in a heap. Each of the following days is an unsorted list in a ring buffer, and keys too late
+// for the ring are in an overflow heap. In the worst case a key passes through both heaps. The
+// length of a day adapts to the observed rate of events.
 #pragma once
 
 #include <algorithm>
@@ -44,7 +45,8 @@ class Calendar {
         if (near_.empty()) {
             advance_day();
         }
-        if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {  // retune periodically
+        // Periodically adapt the length of a bucket to the observed rate of events.
+        if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {
             retune();
         }
     }
@@ -122,8 +124,8 @@ class Calendar {
         mark(day, true);
         ++in_ring_;
     }
-    // Adds a key to the overflow heap. If that heap gets large, the days are too short, so the ring
-    // is rebuilt.
+    // Adds a key that is too far in the future for the ring of buckets to the overflow heap. A
+    // large overflow heap means that the buckets are too short, so the ring is then rebuilt.
     EL_COLD void put_far(QueueKey key) {
         far_.push(key);
         if (far_.size() > heads_.size()) {
@@ -131,7 +133,8 @@ class Calendar {
         }
     }
 
-    // Advances to the next day that has keys, if any, and moves its keys into today's heap.
+    // Advances to the next non-empty bucket ("day"), if there is one, and moves its keys into the
+    // heap `near_`.
     EL_COLD void advance_day() {
         if (in_ring_ + far_.size() == 0) {
             return;
@@ -172,7 +175,8 @@ class Calendar {
         links_.resize(std::max<std::size_t>(std::bit_ceil(std::size_t{slot} + 1), 128));
     }
 
-    // Updates the bitmap of non-empty days, which lets `next_day` skip 64 empty days at a time.
+    // Updates the bitmap of non-empty buckets ("days"), which lets `next_day` skip 64 empty buckets
+    // at a time.
     EL_HOT void mark(std::int64_t day, bool has_keys) {
         const std::uint64_t bit = std::uint64_t{1} << (bucket_of(day) % 64);
         std::uint64_t& word = marks_[bucket_of(day) / 64];
@@ -199,9 +203,10 @@ class Calendar {
         return today_ + 1 + static_cast<std::int64_t>((found - from) & (heads_.size() - 1));
     }
 
-    // Sets the length of a day to the mean gap between keys, or to a quarter of that if keys come
-    // in bursts, with four days per key in the ring. These factors were found by experiment, and
-    // halving or doubling them matters little.
+    // Adapts the calendar to the observed events. The length of a bucket ("day") becomes the mean
+    // time between events, or a quarter of that time if events come in bursts. The ring gets four
+    // buckets per queued key. These factors were found by experiment, and halving or doubling them
+    // matters little.
     EL_COLD void retune() {
         const std::size_t queued = std::max(max_size_, size());
         const std::int64_t gap = (near_.top().at - tuned_at_) / popped_;
@@ -219,8 +224,8 @@ class Calendar {
         rebuild(bits, queued, all_keys());
     }
 
-    // Rebuilds the ring when no event rate has been measured. It estimates the mean gap from the
-    // earlier half of the queued keys.
+    // Rebuilds the ring of buckets without a measured event rate. It estimates the mean time
+    // between events from the earlier half of the queued keys.
     EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);
@@ -258,16 +263,20 @@ class Calendar {
         retune_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
     }
 
-    KeyHeap near_;             // today's keys, which always include the earliest key
-    std::vector<Link> links_;  // the nodes of the days' linked lists, indexed by event slot
-    std::vector<std::uint32_t> heads_;  // the first slot in each day's list
-    std::vector<std::uint64_t> marks_;  // one bit per day, set if the day has keys
-    KeyHeap far_;                       // the overflow heap, for keys beyond the ring
+    // The keys of the current bucket. The earliest key of the whole queue is always among them.
+    KeyHeap near_;
+    // The nodes of the buckets' linked lists, indexed by the slot that stores the event.
+    std::vector<Link> links_;
+    // The head of each bucket's linked list, as an index into `links_`.
+    std::vector<std::uint32_t> heads_;
+    std::vector<std::uint64_t> marks_;  // one bit per bucket, set if the bucket has keys
+    // The overflow heap, which holds the keys that are later than the last bucket of the ring.
+    KeyHeap far_;
     std::int64_t today_ = 0;
-    int day_bits_ = 0;  // a day lasts 2^day_bits_ ns
+    int day_bits_ = 0;  // a bucket ("day") lasts 2^day_bits_ ns
     std::size_t in_ring_ = 0;
-    // Statistics since the last retuning: the keys popped, the days advanced, and the empty bitmap
-    // words skipped.
+    // Statistics since the bucket length was last tuned, which `retune` uses. `popped_` counts
+    // keys, `days_advanced_` counts buckets, and `skipped_` counts empty words of the bitmap.
     std::int64_t tuned_at_ = 0, popped_ = 0, days_advanced_ = 0, skipped_ = 0, retune_after_ = 0;
     std::size_t max_size_ = 0;
 };

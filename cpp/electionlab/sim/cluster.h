@@ -30,16 +30,18 @@ enum class StopWhen : std::uint8_t {
     violation,  ///< an invariant is violated
 };
 
-/// An action, with the step after which it was applied and the time. An entry without an action
-/// records that time advanced to `at`.
+/// One entry of the journal from which a run can be replayed. It records that `action` was applied
+/// at time `at`, after step `after_step`. An entry without an action records that time advanced to
+/// `at`.
 struct JournalEntry {
     std::int64_t after_step = 0;
     Instant at;
     std::shared_ptr<const Action> action{};
 };
 
-/// A callback that returns how many steps to run before it is called again. A long operation calls
-/// it first at its start. It may throw to cancel the operation.
+/// A callback through which the caller controls a long operation. The operation calls it at the
+/// start and then after each batch of steps. The callback returns the size of the next batch, or
+/// throws to cancel the operation.
 using NextBatch = std::function<std::int64_t()>;
 
 /// Pointers to the type-erased parts of a node's state. `durable` is the disk that the node would
@@ -57,8 +59,8 @@ class Cluster {
     // --- running; see `Simulation` ---
     virtual const Event& step() = 0;
     virtual const Event& apply(const Action& action) = 0;
-    /// Runs an event that is due now. If there is none, it delivers the oldest message in flight.
-    /// Returns nullptr if there is no such message either.
+    /// Takes one step without advancing time. It runs an event that is due now, or else delivers
+    /// the oldest message in flight. Returns nullptr if there is neither.
     virtual const Event* settle_step() = 0;
     /// Runs until the time `until`, for at most `max_steps` steps, or until `stop` holds or `watch`
     /// returns true. `stop` is also tested before the first step. If nothing else ends the run, the
@@ -70,7 +72,7 @@ class Cluster {
     /// Throws `InvalidArgument` if the cluster records its history.
     virtual void start_trial(std::uint64_t trial) = 0;
 
-    // --- history, which needs a recording cluster (otherwise `InvalidArgument` is thrown) ---
+    // --- undo and replay; these throw `InvalidArgument` unless the cluster records ---
     virtual std::unique_ptr<Cluster> fork() const = 0;
     /// Moves backwards or forwards in the recorded run, to the state right after step `step`.
     virtual void seek(std::int64_t step) = 0;
@@ -81,8 +83,8 @@ class Cluster {
     virtual void replay(
         const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
         const NextBatch& next_batch = [] { return INT64_MAX; }) = 0;
-    /// Previews an action, or the next event if `action` is null. It runs that step on a copy and
-    /// returns its trace.
+    /// Previews an action, or the next event if `action` is null. It runs that step on a copy of
+    /// the cluster and returns the step's trace.
     [[nodiscard]] virtual Trace peek(const Action* action) const = 0;
 
     // --- inspection ---
@@ -96,7 +98,8 @@ class Cluster {
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
     [[nodiscard]] virtual std::vector<PendingEvent> pending() const = 0;
-    /// Whether a node has this role and epoch, or such a message is in flight.
+    /// Whether the condition is true now. That is the case if a node has the condition's role and
+    /// epoch, or if a message of the condition's kind is in flight.
     [[nodiscard]] virtual bool holds(const Condition& condition) const = 0;
     /// A node's state as a dictionary: {"disk": {...}, "memory": {...}, "clock_ms": ..., ...}.
     [[nodiscard]] virtual Value node(NodeId node) const = 0;
@@ -124,16 +127,16 @@ class Cluster {
     /// known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
-    /// The bindings set this while a call runs, so that they can reject unsafe concurrent or
-    /// reentrant calls.
+    /// What the cluster is currently doing. The Python bindings set this during each call, so that
+    /// they can reject unsafe concurrent or reentrant calls.
     enum class Use : std::uint8_t { idle, between_events, inside_event } use = Use::idle;
 };
 
-/// Parses a node number, the name of a service, or 'leader'. Throws `InvalidArgument` for 'leader'
-/// if there is none.
+/// Parses a node number, the name of a service, or 'leader'. Throws `InvalidArgument` if 'leader'
+/// is given while the cluster has no leader.
 NodeId find_node(const Cluster& cluster, const Value& node);
-/// Explains why the members do not agree although a node acts as leader. Empty if they agree or
-/// have no leader.
+/// Explains why the members do not all follow one leader, although a node acts as leader. Returns
+/// an empty string if they do, or if no node acts as leader.
 std::string why_not_agreed(Cluster& cluster);
 /// The measures of a run as a dictionary, which Python shows as `metrics`. The keys include their
 /// units.

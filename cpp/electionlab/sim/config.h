@@ -26,14 +26,18 @@ struct NodeConfig {
     /// The time to handle one message. Messages are handled one at a time. Timers and the start
     /// take no time, but they queue behind messages.
     Distribution processing;
-    Distribution write_delay;          ///< the time that a durable write takes
-    Distribution timer_lateness;       ///< how late an expired timer's handler runs
-    Distribution start;                ///< when the node is switched on
-    Duration clock_offset{};           ///< the reading of the node's clock at time 0
-    std::int64_t clock_drift_ppb = 0;  ///< how fast the clock runs, in parts per billion
-    /// If this is larger than `clock_drift_ppb`, each trial draws the drift between the two.
+    Distribution write_delay;     ///< the time that a durable write takes
+    Distribution timer_lateness;  ///< the delay between a timer's expiry and its handler
+    Distribution start;           ///< when the node is switched on
+    Duration clock_offset{};      ///< the reading of the node's clock at time 0
+    /// How much faster than true time the clock runs, in parts per billion. A slow clock has a
+    /// negative drift.
+    std::int64_t clock_drift_ppb = 0;
+    /// The upper end of a range of drifts. If it exceeds `clock_drift_ppb`, each trial draws the
+    /// node's drift from that range.
     std::int64_t clock_drift_max_ppb = 0;
-    /// If false, setting the wall clock also changes `context.clock`. Timers are never affected.
+    /// Whether the node has a monotonic clock. If false, setting the wall clock also changes the
+    /// clock that handlers read as `context.clock`. Timers are never affected.
     bool monotonic_clock = true;
     /// Nodes with the same nonzero seed draw the same sequence of timeouts.
     std::uint32_t timeout_seed = 0;
@@ -49,10 +53,12 @@ struct SimulationConfig {
     Network network;
     WriteMode write_mode = WriteMode::blocking;
     NodeConfig every_node;
-    std::vector<std::pair<NodeId, NodeConfig>> nodes;  ///< overrides, sorted by node
+    /// The nodes whose configuration replaces `every_node`, sorted by node id.
+    std::vector<std::pair<NodeId, NodeConfig>> nodes;
     OptionsByNode options;
     NodeId initial_leader = no_node;
-    std::vector<Action> actions;  ///< applied before the first event, usually to schedule faults
+    /// Actions that are applied before the first event, usually to schedule faults.
+    std::vector<Action> actions;
     /// Whether two simultaneous leaders are a violation even if their epochs differ.
     bool one_leader_at_a_time = false;
 

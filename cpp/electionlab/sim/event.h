@@ -16,7 +16,8 @@ namespace electionlab {
 /// One step of a run, in which a node handles an input, a message is lost on arrival, or an action
 /// is applied.
 struct Event {
-    std::int64_t step = 0;  ///< counts from 1; 0 means that no event was left
+    /// The step's number, counted from 1. A value of 0 means that no event was left to run.
+    std::int64_t step = 0;
     Instant at;
     RowKind kind = RowKind::start;  ///< start, deliver, drop, timer, wait, lapse or action
     /// A `DropReason`, an `ActionKind` or a `WaitReason`, depending on `kind`.
@@ -26,7 +27,7 @@ struct Event {
     NodeId node = no_node;
     NodeId peer = no_node;
     std::int64_t message = -1;
-    View view;  ///< the view of `node` after the step
+    View view;  ///< the role, leader and epoch of `node` after the step
 
     explicit operator bool() const { return step != 0; }
 };
@@ -38,8 +39,9 @@ struct PendingEvent {
     enum class Kind : std::uint8_t { message, timer, action, start, waiting };
 
     Kind kind = Kind::message;
-    /// When the event is due, unless an action interferes. For a queued event this is the earliest
-    /// possible time, or `Instant::never()` while a pause holds it.
+    /// When the event is due, unless an action interferes. For an event that is queued at a node,
+    /// this is the earliest possible time. It is `Instant::never()` while a paused node holds the
+    /// event.
     Instant at;
     WaitReason waits = WaitReason::none;  ///< why the event is queued
     NodeId node = no_node;                ///< the message's receiver, or the timer's owner
@@ -49,26 +51,28 @@ struct PendingEvent {
     std::int8_t message_kind = -1;
     std::int8_t timer = -1;
     Instant sent;
-    Value fields;  ///< the message's fields, or the action
+    /// The contents of a message, or the description of a scheduled action.
+    Value fields;
 };
 
-/// How often each fault was asked for and how often it changed anything.
+/// Counts how often each kind of fault was requested, and how often it had an effect.
 struct FaultCounts {
     std::int64_t asked[action_kinds] = {};  ///< indexed by `ActionKind`
     std::int64_t effective[action_kinds] = {};
     std::int64_t lost = 0;  ///< messages lost at random
     std::int64_t duplicated = 0;
     std::int64_t held_up = 0;  ///< messages delayed by reordering or retransmission
-    /// Messages that arrived after a later message on the same link. Counting starts with the first
-    /// message on a link that reorders.
+    /// The number of messages that arrived after a later message on the same link. Counting starts
+    /// when the first message is sent on a link that can reorder messages.
     std::int64_t overtaken = 0;
     std::int64_t cut = 0;  ///< messages lost to a cut link
     std::int64_t receiver_down = 0;
     std::int64_t unsent = 0;         ///< messages never sent because their sender crashed
     std::int64_t writes_lost = 0;    ///< durable writes that a crash interrupted
-    std::int64_t disks_lost = 0;     ///< lost disks that were not empty
+    std::int64_t disks_lost = 0;     ///< how often a node lost a disk that was not empty
     std::int64_t held_by_pause = 0;  ///< messages, timeouts and starts queued at a paused node
-    /// Events that were queued at a busy node, or that took processing time. Each counts once.
+    /// The number of events that were queued at a busy node or that took processing time. An event
+    /// that did both is counted once.
     std::int64_t held_by_load = 0;
     std::int64_t timers_on_odd_clocks = 0;  ///< timers set on a clock that drifts
 };

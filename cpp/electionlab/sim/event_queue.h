@@ -26,7 +26,8 @@ class SortedKeys {
  public:
     SortedKeys() = default;
     SortedKeys(const SortedKeys& other) { *this = other; }
-    // The copy keeps the keys at the same offsets, so that a closed array stays closed.
+    // The copy keeps the keys at the same offsets in the storage, because `close` marks an array as
+    // unused by moving both offsets to the end.
     SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
@@ -40,8 +41,8 @@ class SortedKeys {
 
     /// Whether the keys reach the end of the storage, so that `push` needs a `move_down` first.
     [[nodiscard]] bool is_at_end() const { return end_ == limit_; }
-    /// Makes the array permanently both empty and full, after its keys have moved to a calendar
-    /// queue.
+    /// Takes the array out of use after its keys have moved to a calendar queue. From then on it
+    /// appears both empty and full, so that `EventQueue` sends every pop and push to the calendar.
     void close() { begin_ = end_ = limit_; }
     void move_down() {
         end_ = std::copy(begin_, end_, keys_);
@@ -66,7 +67,8 @@ class SortedKeys {
     QueueKey keys_[64];
     QueueKey* begin_ = keys_;
     QueueKey* end_ = keys_;
-    QueueKey* const limit_ = std::end(keys_);  // stored so that `push` need not compute it
+    // The end of the storage. It is kept in a field so that each push need not compute it.
+    QueueKey* const limit_ = std::end(keys_);
 };
 
 class EventQueue {
@@ -148,7 +150,9 @@ class EventQueue {
     }
 
     SortedKeys sorted_;
-    std::unique_ptr<Calendar> calendar_;  // once it exists, it holds all keys
+    // The calendar queue, or null while the queue is small. Once the calendar exists, it holds all
+    // keys.
+    std::unique_ptr<Calendar> calendar_;
 };
 
 }  // namespace electionlab

@@ -14,7 +14,8 @@ class LivelockGuard {
     explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
     /// Adds `events` to the number of events since time last advanced. Throws `std::runtime_error`
-    /// at max(100,000, 20 n²) events for n actors, which is more than an all-to-all exchange needs.
+    /// once that number reaches 100,000 or 20 n² for n nodes, whichever is larger. This limit is
+    /// more than an exchange between all pairs of nodes needs.
     void count(Instant now, std::int64_t events);
 
  private:

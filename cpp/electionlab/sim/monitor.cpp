@@ -68,8 +68,8 @@ NodeId Monitor::leader(std::span<const View> views) const {
     return best;
 }
 
-// Of several acting leaders, returns the one that a majority follows, or else the one with the
-// highest epoch.
+// Chooses one of several nodes that act as leader. Returns the leader that a majority follows, or
+// else the leader with the highest epoch.
 NodeId Monitor::pick_among_leaders(std::span<const View> views) const {
     NodeId named = leader(views);
     for (const NodeId i : acting_) {
@@ -108,11 +108,13 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
         named = pick_among_leaders(views);
     }
     majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    connected_ = !acting_.empty() && has_quorum(live_, members_);  // assumes no link is cut
+    // This assumes that no link is cut. Otherwise the simulation corrects it through `on_links`.
+    connected_ = !acting_.empty() && has_quorum(live_, members_);
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
               begun_ == members_;
-    if (configuration_.voters.words()[0] != 0) [[unlikely]] {  // inlined test for `!empty()`
+    // This is a faster form of the test `!configuration_.empty()`.
+    if (configuration_.voters.words()[0] != 0) [[unlikely]] {
         update_agreement_with_configuration(views);
     }
     if (!majority_ && !agreed_) {
@@ -286,8 +288,9 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
     }
 }
 
-// Records `node` as the current leader, and counts a leader change if it is a new one. A replaced
-// leader that resumes from a pause does not count, unless its successor then steps down.
+// Records `node` as the current leader, and counts a leader change if it differs from the previous
+// leader. A deposed leader that resumes from a pause is not recorded here, unless its successor
+// then steps down.
 void Monitor::set_leader(NodeId node, Epoch epoch) {
     if (last_leader_ != no_node && node != last_leader_) {
         ++measures_.leader_changes;
@@ -298,8 +301,9 @@ void Monitor::set_leader(NodeId node, Epoch epoch) {
     gave_up_ = false;
 }
 
-// Called when the most recent leader stops acting. It counts as having given up voluntarily, unless
-// it saw a newer epoch or (in a protocol without epochs) another node is a candidate.
+// Called when the most recent leader stops acting as leader. Records whether it gave up by itself
+// or was forced out. It was forced out if it saw a newer epoch or, in a protocol without epochs, if
+// another node is a candidate. A crash counts as giving up, but a pause does not.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
     const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);

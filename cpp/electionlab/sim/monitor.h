@@ -1,7 +1,8 @@
 // The monitor computes a run's measures and checks election safety, in the same way for every
 // protocol.
 //
-// It sees only the changes of the nodes' views and the times of faults, never a protocol's state.
+// The monitor sees only the changes of each node's view (role, leader and epoch) and the times of
+// faults. It never sees a protocol's internal state.
 #pragma once
 
 #include <algorithm>
@@ -31,13 +32,14 @@ namespace electionlab {
 struct Failover {
     Instant lost;             ///< when the last acting leader crashed, was paused or stepped down
     NodeId leader = no_node;  ///< the leader that was lost
-    bool by_fault = false;    ///< whether it crashed or was paused
-    /// When a live node first became a candidate or a leader. It equals `lost` if there already was
-    /// a candidate.
+    bool by_fault = false;    ///< whether the leader was lost by a crash or a pause
+    /// When the loss was detected, which is when a live node first became a candidate or a leader.
+    /// It equals `lost` if there already was a candidate.
     Instant detected = Instant::never();
-    Instant elected = Instant::never();   ///< when a node acted as leader again
-    Instant followed = Instant::never();  ///< when a majority of all members followed it
-    Instant agreed = Instant::never();    ///< when all live members followed it
+    Instant elected = Instant::never();  ///< when a node acted as leader again
+    /// When a majority of all members followed the new leader.
+    Instant followed = Instant::never();
+    Instant agreed = Instant::never();  ///< when all live members followed the new leader
     NodeId successor = no_node;
 };
 
@@ -51,34 +53,38 @@ struct Violation {
     Epoch epoch = 0;
 };
 
-/// A leader that is blocked for at least this long, by a disk write or by a slow message, counts as
-/// paused.
+/// A leader that is blocked for at least this long, by a disk write or by processing a message,
+/// counts as paused.
 inline constexpr Duration stall_threshold = ms(100);
 
 /// Totals over a run. A node "acts as leader" if it is up, has the leader role, and is neither
-/// paused nor stalled.
+/// paused nor blocked for `stall_threshold` or longer.
 struct Measures {
     Instant first_leader = Instant::never();  ///< when a node first acted as leader
     Instant first_agreement = Instant::never();
     Duration no_leader{};  ///< time without an acting leader
-    /// time without a leader that a majority of all members follows
+    /// The total time without a leader that a majority of all members follows.
     Duration no_majority_leader{};
     Duration no_agreed_leader{};  ///< time without a single leader that all live members follow
-    /// time without a leader that has links to and from a majority
+    /// The total time without a leader that has working links to and from a majority.
     Duration no_connected_leader{};
-    Duration split_brain{};                ///< time with two or more acting leaders
-    std::int64_t leaderships = 0;          ///< how often a node began to act as leader
-    std::int64_t leader_changes = 0;       ///< how often leadership moved to a different node
-    std::int64_t unexplained_changes = 0;  ///< leader changes with no fault since the previous one
+    Duration split_brain{};           ///< time with two or more acting leaders
+    std::int64_t leaderships = 0;     ///< how often a node began to act as leader
+    std::int64_t leader_changes = 0;  ///< how often leadership moved to a different node
+    /// The number of leader changes for which no fault had occurred since the previous change.
+    std::int64_t unexplained_changes = 0;
     /// How often a leader was replaced although it had neither crashed nor stepped down by itself.
     std::int64_t false_elections = 0;
-    std::int64_t candidacies = 0;   ///< how often a node became a candidate, or ran in a new epoch
+    /// How often a node became a candidate, or ran for election again in a new epoch.
+    std::int64_t candidacies = 0;
     std::int64_t epochs_stood = 0;  ///< epochs that had a candidate
     std::int64_t epochs_won = 0;    ///< epochs that had a candidate and a leader
-    /// Epochs that had a candidate but no leader, and were followed by a candidacy in a later
-    /// epoch.
+    /// The number of failed elections. These are epochs that had a candidate but no leader, and
+    /// were followed by a candidacy in a later epoch.
     std::int64_t split_votes = 0;
-    std::int64_t failures_survived = 0;  ///< leader failures after which the members agreed again
+    /// The number of leader crashes and pauses after which all live members again followed one
+    /// leader.
+    std::int64_t failures_survived = 0;
 };
 
 class Monitor {
@@ -106,8 +112,8 @@ class Monitor {
             update_agreement(views, now);
         }
     }
-    /// Called when a member crashes or is paused before its start. Agreement no longer waits for
-    /// that member.
+    /// Called when a member crashes or is paused before its start. The other members can then count
+    /// as agreed on a leader although this member has never started.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
     /// Records whether an acting leader has two-way links to a majority of live members, counting
     /// itself. Call it after every link change, and after every view change while links may be cut.
@@ -115,12 +121,13 @@ class Monitor {
         advance(now);
         connected_ = connected;
     }
-    /// The leader's configuration changed. From now on, only its members count for agreement, and
-    /// only its voters for a majority.
+    /// Called when the cluster membership that the leader uses has changed. From now on, agreement
+    /// needs only the nodes in `members`, and only its voters count towards a majority.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
-    /// The leader's configuration, which is empty if membership never changes.
+    /// The cluster membership that the leader uses. It is empty if the protocol has no membership
+    /// changes.
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
-    /// Records a fault. The next leader change then counts as explained.
+    /// Records a fault, so that the next leader change is not counted in `unexplained_changes`.
     void on_fault(Instant now) {
         fault_since_change_ = true;
         last_fault_ = now;
@@ -143,10 +150,10 @@ class Monitor {
     /// Whether there is exactly one acting leader, all live members follow it, and no member is
     /// still waiting to start.
     [[nodiscard]] bool agreed() const { return agreed_; }
-    /// Explains why the members do not agree although a node acts as leader.
+    /// Explains why the members do not all follow one leader, although a node acts as leader.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
-    /// The time from the last fault, or from the start, until the current agreement began. Nullopt
-    /// if the members do not agree.
+    /// The time from the last fault (or from the start) until all live members followed one leader.
+    /// Returns nullopt if they do not currently follow one leader.
     [[nodiscard]] std::optional<Duration> recovery() const {
         return agreed_ ? std::optional(std::max(Duration{}, agreed_since_ - last_fault_))
                        : std::nullopt;
@@ -168,8 +175,9 @@ class Monitor {
 
     /// The monitor's counters for one member.
     struct MemberInfo {
-        NodeId followers = 0;    ///< the number of live nodes that consider it the leader
-        bool has_begun = false;  ///< it has started, or it crashed or was paused before its start
+        NodeId followers = 0;  ///< the number of live nodes that consider this member the leader
+        /// Whether the member has started, or has crashed or been paused before its start.
+        bool has_begun = false;
     };
 
     void add_time(Instant now);
@@ -219,11 +227,14 @@ class Monitor {
     NodeId begun_ = 0;  // the number of members with `has_begun` set
     NodeId last_leader_ = no_node;
     Epoch last_leaders_epoch_ = 0;
-    bool gave_up_ = false;            // the last leader crashed or stepped down by itself
+    // Whether the most recent leader crashed or stepped down by itself.
+    bool gave_up_ = false;
     CopiedList<EpochRecord> epochs_;  // sorted by epoch
     Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
-    Epoch forgotten_ = 0;             // the records of epochs up to this one have been discarded
-    std::int64_t failures_open_ = 0;  // leader failures since the members last agreed
+    // The newest epoch whose record has been discarded. All older records are gone too.
+    Epoch forgotten_ = 0;
+    // The number of leader crashes and pauses since all live members last followed one leader.
+    std::int64_t failures_open_ = 0;
     Instant last_fault_;
     Instant agreed_since_;
     bool fault_since_change_ = false;

@@ -19,12 +19,14 @@ bool less(const LinkOverride& a, const LinkOverride& b) {
 }  // namespace
 
 std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
-    // The limits are Linux's defaults for tcp_retries2 and TCP_RTO_MAX.
+    // The limits of 15 retries and 120 s are Linux's defaults for tcp_retries2 and TCP_RTO_MAX.
     const int retries = retransmission_timeout.ns > 0 ? 15 : 0;
     const Duration longest = std::max(seconds(120), retransmission_timeout);
     Duration waited{};
     Duration timeout = retransmission_timeout;
-    double all_lost = loss;  // the chance that all attempts so far are lost; one draw decides all
+    // The probability that all attempts so far are lost. Comparing one random number with this
+    // shrinking probability decides how many attempts are lost.
+    double all_lost = loss;
     for (int resent = 0; chance(word, all_lost); ++resent) {
         if (resent == retries) {
             return std::nullopt;
@@ -178,7 +180,8 @@ Value Network::to_value() const {
         Value::Dict link = *own.get_if<Value::Dict>();
         if (exception.link.retransmission_timeout.ns == 0 &&
             everywhere_.retransmission_timeout.ns > 0) {
-            // An explicit 0 keeps this link from inheriting the default link's timeout.
+            // Write the 0 explicitly, because otherwise this link would inherit the default link's
+            // timeout when it is parsed again.
             link.emplace_back("retransmission_timeout_ms", 0.0);
         }
         links.push_back(

@@ -22,17 +22,19 @@ struct ActionScope;
 struct Link {
     Distribution delay = Distribution::uniform(ms(5), ms(10));  ///< the one-way delay
     double loss = 0;
-    double duplicate = 0;  ///< the probability of a second copy, which has its own delay
-    double reorder = 0;    ///< the probability that `reorder_delay` is added to the delay
+    /// The probability that a message is duplicated. The copy gets its own random delay.
+    double duplicate = 0;
+    double reorder = 0;  ///< the probability that `reorder_delay` is added to the delay
     Distribution reorder_delay = Distribution::constant(ms(20));
     bool fifo = false;  ///< if true, messages arrive in the order in which they were sent
-    /// Above 0, the link behaves like TCP. It resends a lost message after this time, doubles the
-    /// time after each further loss, and delivers in order.
+    /// The time after which a lost message is resent, or 0 if it is never resent. With a timeout,
+    /// the link behaves like TCP. It doubles the timeout after each further loss, and delivers
+    /// messages in order.
     Duration retransmission_timeout{};
 
     [[nodiscard]] bool keeps_order() const { return fifo || retransmission_timeout.ns > 0; }
-    /// The delay that retransmissions add to a message with the random number `word`. Nullopt if
-    /// the message is lost for good.
+    /// Returns the delay that retransmissions add to a message, or nullopt if every attempt is
+    /// lost. The random number `word` decides how many attempts are lost.
     [[nodiscard]] std::optional<Duration> delay_by_loss(std::uint64_t word) const;
 
     [[nodiscard]] Value to_value() const;
@@ -61,7 +63,8 @@ class Network {
     /// Whether all links are the same and only delay messages, with no loss, duplication,
     /// reordering, FIFO order or cuts.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
-    /// Whether some link might block all messages. It can be true although none does.
+    /// A quick, conservative test of whether some link blocks all messages. It may return true
+    /// although no link does.
     [[nodiscard]] bool may_be_partitioned() const {
         return cuts_ != 0 || !exceptions_.empty() || everywhere_.loss >= 1;
     }
@@ -99,7 +102,9 @@ class Network {
 
     Link everywhere_;
     std::vector<LinkOverride> exceptions_;  // sorted by (from, to)
-    std::vector<std::uint64_t> cut_;        // one bit per direction, allocated at the first cut
+    // One bit for each direction of each link, set if that direction is cut. The bits are allocated
+    // at the first cut.
+    std::vector<std::uint64_t> cut_;
     std::size_t words_ = 0;
     std::size_t cuts_ = 0;
     bool fault_free_ = true;
@@ -112,7 +117,8 @@ class PerLink {
  public:
     void reset(NodeId actors) {
         if (actors == 0 && actors_ == 0) {
-            return;  // the table was never used
+            // The table was never used, so there is nothing to reset.
+            return;
         }
         actors_ = actors;
         dense_.assign(actors <= dense_limit ? std::size_t{actors} * actors : 0, T{});
@@ -124,10 +130,12 @@ class PerLink {
                                       : sparse_[std::uint64_t{from} << 32 | to];
     }
 
-    /// Hashes `of(value)` over all links. Links for which it is 0 are ignored.
+    /// Returns a hash of `of(value)` for all links. Links for which `of(value)` is 0 are ignored.
     template <class Of>
     [[nodiscard]] std::uint64_t hash(Of&& of) const {
-        std::uint64_t sum = 0;  // a sum does not depend on the order of iteration
+        // The links' hashes are added up, so that the result does not depend on the order of
+        // iteration.
+        std::uint64_t sum = 0;
         const auto add = [&](std::uint64_t link, const T& value) {
             const auto word = static_cast<std::uint64_t>(of(value));
             sum += word == 0 ? 0 : mix64(mix64(link) + word);
@@ -145,7 +153,8 @@ class PerLink {
     static constexpr NodeId dense_limit = 64;
     NodeId actors_ = 0;
     std::vector<T> dense_;
-    std::unordered_map<std::uint64_t, T> sparse_;  // its iteration order never affects a run
+    // The values in a large cluster. The map's iteration order never affects a run.
+    std::unordered_map<std::uint64_t, T> sparse_;
 };
 
 }  // namespace electionlab

@@ -12,7 +12,8 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     simulation.reset(simulation.config_->seed, simulation.config_->trial);
     std::vector<RandomTimer> timers;
     for (int events = 0; events < max_events && snapshots_.size() < max_snapshots; ++events) {
-        // The nodes' starts precede all other events at time 0, whatever the random draws are.
+        // The first events are the starts of the nodes. They are the same in every trial, because
+        // they precede all other events at time 0.
         const bool starts = events < static_cast<int>(simulation.actors_);
         const Instant next = simulation.next_time();
         if (next > until || (!starts && next >= first_random_event(simulation, timers))) {
@@ -51,8 +52,9 @@ bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
            simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 
-// Updates `timers`, the list of armed timers with a random timeout, from the last event's effects.
-// Returns false if a timer uses a policy other than `redrawn`.
+// Updates `timers`, the list of armed timers with a random timeout, with the timers that the last
+// event set or cancelled. Returns false if a timer uses a policy other than `redrawn`, because the
+// shared prefix supports only that policy.
 bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
     for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
         const NodeId node = simulation.last_.node;
@@ -92,8 +94,9 @@ Instant SharedPrefix::first_random_event(const Simulation& simulation,
     return first;
 }
 
-// Lists the messages in flight if their delays are random. In that case none has arrived yet, so a
-// message's position among its sender's messages gives the index of its random draw.
+// Lists the messages in flight whose delays each trial must draw again. The list is empty if delays
+// are constant. With random delays no message has arrived yet, so a message's position among its
+// sender's messages gives the index of its random draw.
 std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
     const Simulation& simulation) {
     std::vector<RandomMessage> messages;

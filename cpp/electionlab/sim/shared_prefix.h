@@ -1,8 +1,9 @@
 // Speeds up trials by simulating their common beginning only once.
 //
-// Until the first event whose time is random, trials differ only in when their pending timers will
-// expire and their messages will arrive. Each trial copies that prefix and draws these times. The
-// result is exactly the run that it would get by starting from time 0.
+// Until the first event whose time is random, all trials run the same events. They differ only in
+// when their pending timers will expire and their messages will arrive. Each trial therefore copies
+// the simulation after this shared prefix, and draws only those times. The result is exactly the
+// run that the trial would get by starting from time 0.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +18,8 @@ namespace electionlab {
 
 class SharedPrefix {
  public:
-    /// Runs the shared prefix in `simulation`, but not beyond the time `until`.
+    /// Uses `simulation` to run the events that all trials have in common, up to the time `until`
+    /// at most, and saves snapshots along the way.
     SharedPrefix(Simulation& simulation, Instant until);
 
     /// Starts a trial in `simulation` from the latest snapshot that is not after `until`. If there
@@ -40,8 +42,8 @@ class SharedPrefix {
         std::uint64_t order;
         std::uint64_t draw;
     };
-    /// The simulation after all events of one instant, with the timers and messages that each trial
-    /// must draw again.
+    /// A copy of the simulation after all events of one instant. It lists the timers and messages
+    /// whose random times each trial must draw again.
     struct Snapshot {
         Simulation simulation;
         std::vector<RandomTimer> timers;

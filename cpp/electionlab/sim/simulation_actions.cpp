@@ -31,13 +31,15 @@ const Event& Simulation::apply(const Action& asked) {
             const NodeId node = action.target == Target::node
                                     ? action.node
                                     : resolve(action.target, action.kind, no_node, nullptr);
-            target_draws_ = draws;  // so that `execute` draws the same node again
+            // Take back the random draw, so that `execute` picks the same node again.
+            target_draws_ = draws;
             if (node != no_node) {
                 (void)changed_options(node, action);
             }
         }
     } catch (...) {
-        target_draws_ = draws;  // a rejected action must not consume random draws
+        // Take back any random draws, because a rejected action must not change the run.
+        target_draws_ = draws;
         throw;
     }
     begin_event(RowKind::action, no_node);
@@ -115,8 +117,8 @@ void Simulation::validate_action(const Action& action) {
     }
 }
 
-// Replaces the action's placeholder nodes with node ids, and its message kind with the number of a
-// message in flight.
+// Replaces symbolic nodes in the action, such as "the leader", with node ids. If the action selects
+// a message by kind, it also looks up the number of a matching message in flight.
 Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint64_t* word) {
     std::uint64_t drawn = word != nullptr ? *word : 0;
     for (auto& group : action.groups) {
@@ -124,8 +126,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
             if (const Target target = target_of(node); target != Target::node) {
                 node = resolve(target, action.kind, trigger, word != nullptr ? &drawn : nullptr);
                 drawn = mix64(drawn);
-                // Remove the resolved node from the other groups, as in "the leader against all
-                // nodes".
+                // In a partition such as [["leader"], [1, 2, 3]], the chosen node is also listed in
+                // another group, so remove it from there.
                 for (auto& other : action.groups) {
                     if (action.kind == ActionKind::partition && &other != &group) {
                         std::erase(other, node);
@@ -133,7 +135,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
                 }
             }
         }
-        // A message filter must keep `no_node`, because an empty group would match every node.
+        // Remove the targets that matched no node. An action on a message keeps them as `no_node`,
+        // because for such an action an empty group would match every node.
         if (!action.has_message()) {
             std::erase(group, no_node);
         }
@@ -151,8 +154,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
     return action;
 }
 
-// Executes an action, and returns whether it had an effect. If `word` is given, it selects a random
-// target instead of the run's own stream.
+// Executes an action, and returns whether it had an effect. A random target is chosen with the
+// random number `word` if one is given, and otherwise with the run's own random stream.
 bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_t* word) {
     const std::optional<Action> resolved =
         asked.is_unresolved() ? std::optional(resolve_action(asked, trigger, word)) : std::nullopt;
@@ -160,7 +163,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     const auto kind = static_cast<std::size_t>(action.kind);
     environment_changed_ |= action.kind != ActionKind::crash && action.kind != ActionKind::restart;
     ++counts_.asked[kind];
-    properties_hold_ = false;  // an action may change any node, so the next check covers all
+    // An action may change any node, so the next check of the properties must examine all nodes.
+    properties_hold_ = false;
     const NodeId node = action.target == Target::node
                             ? action.node
                             : resolve(action.target, action.kind, trigger, word);
@@ -262,8 +266,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
         update_connectivity();
     }
-    // Tell the monitor about the fault. `restart` and `resume` have already done so, because they
-    // can change the leader within the same step.
+    // Tell the monitor about the fault. `restart` and `resume` have told it already, because they
+    // can change the leader immediately and the monitor must know of the fault first.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
         action.kind != ActionKind::resume) {
         monitor_.on_fault(now_);
@@ -358,7 +362,7 @@ bool Simulation::command(NodeId node, const Action& action) {
         when_free.target = Target::node;
         when_free.node = node;
         schedule(turn, std::make_shared<const Action>(std::move(when_free)));
-        // The command is counted when it finally runs.
+        // Take back the count of this command, because it is counted again when it finally runs.
         --counts_.asked[static_cast<std::size_t>(ActionKind::command)];
         return false;
     }

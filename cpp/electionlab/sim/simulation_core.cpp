@@ -114,8 +114,8 @@ void SimulationCore::add_row(RowKind kind, NodeId node, NodeId peer) {
     trace_->append(row_of(kind, node, peer));
 }
 
-// Adds the trace row of the event that a node has just handled. The row holds the node's view after
-// the handler.
+// Adds the trace row of the event that a node has just handled. The row holds the node's role,
+// leader and epoch after the handler has run.
 void SimulationCore::add_input_row(std::int64_t body, std::int64_t sent_ns) {
     TraceRow r = row_of(last_.kind, last_.node, last_.peer);
     r.role = last_.view.role;
@@ -139,7 +139,8 @@ void SimulationCore::add_notes(NodeId node, std::span<const Note> notes) {
     }
 }
 
-// The text of an action's trace row, apart from the action's kind and node.
+// Describes an action's parameters for its trace row. The action's kind and node are left out,
+// because the row stores them separately.
 static std::string details_of(const Action& action) {
     if (action.kind == ActionKind::command) {
         const auto* fields = action.fields.get_if<Value::Dict>();
@@ -188,7 +189,8 @@ void SimulationCore::add_drop_row(NodeId to, NodeId from, std::int64_t number, s
     trace_->append(r);
 }
 
-// Adds the trace rows for a view change, and for any violations after the first `known` ones.
+// Adds the trace rows for a change of a node's role, leader or epoch, and for any violations that
+// the change caused. `known` is the number of violations before the change.
 void SimulationCore::add_view_rows(NodeId node, const View& before, std::size_t known) {
     add_row(RowKind::view, node);
     if (node <= members_ && views_[node - 1].leads() && !before.leads()) {
@@ -223,7 +225,8 @@ void SimulationCore::add_scheduled(std::vector<OrderedPending>& all) const {
         e.kind = PendingEvent::Kind::action;
         e.at = s->at;
         e.fields = s->action->to_value();
-        all.push_back({std::move(e), 0});  // actions come first within their instant
+        // Use sequence number 0, because actions run before all other events of the same instant.
+        all.push_back({std::move(e), 0});
     }
 }
 
@@ -372,7 +375,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             if (action.drift_ppb) {
                 repair.drift_ppb = configured_drift(node);
             }
-            // Restore the offset that the clock would have had without the fault.
+            // Restore the offset that the clock would have had at the time of the repair, if the
+            // fault had not happened.
             if (action.clock_offset) {
                 const std::int64_t then = (now_ + after).ns;
                 repair.clock_offset =
@@ -408,7 +412,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     if (action.kind != ActionKind::set_link) {
         return;
     }
-    // Links that have an override in the configuration get that override back.
+    // The repair above resets the links to the default settings. Links that were configured with
+    // settings of their own need another repair, which restores those settings.
     const auto between = [&](NodeId from, NodeId to) {
         const auto in = [](const std::vector<NodeId>& group, NodeId id) {
             return std::find(group.begin(), group.end(), id) != group.end();
@@ -446,9 +451,9 @@ RandomStream SimulationCore::plan_stream(int number) const {
                          Purpose::fault_plan, static_cast<std::uint32_t>(number));
 }
 
-// Returns the plan's action, with random nodes if the plan names none. A cut gets two different
-// nodes as its ends. A partition puts two different nodes on opposite sides, and every other node
-// on a random side.
+// Returns the next action of a fault plan. If it is a cut or a partition that names no nodes, the
+// nodes are drawn at random. A cut gets two different nodes as its ends. A partition puts two
+// different nodes on opposite sides, and every other node on a random side.
 Action SimulationCore::draw_plan_action(Plan& plan, int number) {
     Action action = *plan.plan.action;
     const auto stream = plan_stream(number);
@@ -599,8 +604,8 @@ bool SimulationCore::change_links(const Action& action) {
 
 // --- clocks ---
 
-// The earliest true time at which the node's clock has advanced by `local`. It rounds up, so that a
-// timer never fires early by that clock.
+// Returns the earliest true time at which the node's clock will have advanced by `local`. The
+// result is rounded up, so that a timer never fires early according to the node's clock.
 Instant SimulationCore::after_local(NodeId node, Duration local) const {
     const Instant since = clock_since_[node - 1];
     const std::int64_t span = (now_ - since).ns, rate = clock_rate(node);
@@ -626,8 +631,8 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
-            // The node's ticker runs independently of the timer, so the first tick comes after less
-            // than a full period.
+            // The node's periodic ticker is not restarted when the timer is armed, so the first
+            // tick comes after less than a full period.
             const std::int64_t tick = spec.tick.ns;
             const auto phase =
                 uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);
@@ -642,7 +647,7 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             const auto drawn = uniform_integer(word, spec.min.ns, spec.max.ns);
             return {(drawn + tick / 2) / tick * tick};
         }
-        default: {  // redrawn_each_tick
+        default: {  // the remaining policy, `redrawn_each_tick`
             const std::int64_t span = spec.max.ns - spec.min.ns;
             for (std::int64_t past = spec.tick.ns, tick = 1;; past += spec.tick.ns, ++tick) {
                 const auto own = RandomStream{word}.word(static_cast<std::uint64_t>(tick));

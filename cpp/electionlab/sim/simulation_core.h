@@ -44,8 +44,9 @@ class RunState {
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        // For a repair, the number of the crash or pause that it ends. A repair of an earlier one
-        // is skipped.
+        // If the action is a restart or a resume, this says which of the node's crashes or pauses
+        // it ends, counted from 1. The action is skipped if the node has crashed or been paused
+        // again since.
         std::uint32_t episode = 0;
 
         /// Whether this is a command that waits until the node is free.
@@ -65,13 +66,16 @@ class RunState {
     TimerTable timers_;
     EventQueue queue_;
     std::uint32_t first_free_ = no_slot;  // the head of the free list of event slots
-    CopiedList<Scheduled> scheduled_;     // sorted by time, latest first
-    std::uint64_t broken_ = 0;  // one bit per violated property, so that each is reported once
+    // The scheduled actions, sorted by time with the latest first.
+    CopiedList<Scheduled> scheduled_;
+    // One bit for each property that is currently violated. It keeps a lasting violation from being
+    // reported at every event.
+    std::uint64_t broken_ = 0;
 
     Monitor monitor_;
     Event last_;
-    // A view has changed while there was a leader, and the stop condition has not been tested
-    // since.
+    // Whether the stop condition must be tested again, because a node's role, leader or epoch has
+    // changed while there was a leader.
     bool view_changed_ = false;
 };
 
@@ -87,8 +91,9 @@ class Counters {
  protected:
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
-    // The messages sent and received by leaders. For each current leader, it includes minus its
-    // total at the start of its leadership.
+    // The number of messages that nodes sent and received while they led. A node's message count is
+    // subtracted when it becomes leader and added when it stops leading. `leader_traffic` adds the
+    // counts of the current leaders to complete the sum.
     std::int64_t led_traffic_ = 0;
     std::int64_t drops_[drop_reasons] = {};
 };
@@ -101,9 +106,12 @@ class Environment {
     struct Inbox {
         std::uint32_t first = no_slot;
         std::uint32_t last = no_slot;
-        std::uint32_t wakeup = no_slot;  // the slot of the node's wakeup event, if it has one
-        bool in_progress = false;        // the node is processing the first message
-        Duration left{};                 // the remaining processing time, while the node is paused
+        // The slot of the event at which the node continues with this inbox, or `no_slot` if none
+        // is scheduled.
+        std::uint32_t wakeup = no_slot;
+        bool in_progress = false;  // whether the node is processing the first message
+        // The processing time that the first message still needed when the node was paused.
+        Duration left{};
     };
     struct Trigger {
         std::shared_ptr<const Action> when;
@@ -115,20 +123,25 @@ class Environment {
         std::uint64_t draws = 0;
     };
 
-    std::vector<NodeConfig> node_configs_;  // a single entry while all nodes have the same one
+    // Each node's configuration. While all nodes have the same configuration, there is only one
+    // entry.
+    std::vector<NodeConfig> node_configs_;
     OptionsByNode own_options_;
     std::vector<Instant> clock_since_;  // when each node's clock rate last changed
     std::vector<Inbox> inboxes_;
     Network network_;
-    std::vector<QueueKey> held_messages_;  // outgoing messages held back by a pause, in order
+    // The outgoing messages of paused nodes, which are sent in this order when the node resumes.
+    std::vector<QueueKey> held_messages_;
     std::vector<Trigger> triggers_;
     std::vector<Plan> plans_;
-    PerLink<Instant> last_arrival_;      // the latest arrival time on each FIFO link
-    PerLink<Instant> cut_since_;         // when each cut link was cut
-    PerLink<std::int64_t> last_number_;  // the highest message number to arrive on each link
+    PerLink<Instant> last_arrival_;  // the latest arrival time on each FIFO link
+    PerLink<Instant> cut_since_;     // when each cut link was cut
+    // The highest message number that has arrived on each link, used to detect reordering.
+    PerLink<std::int64_t> last_number_;
     bool tracks_overtaking_ = false;
     bool message_triggers_ = false;
-    bool environment_changed_ = false;  // whether this state may differ from that at time 0
+    // Whether any field of this class may have changed since time 0.
+    bool environment_changed_ = false;
 };
 
 class SimulationCore : public Counters, protected RunState, protected Environment {
@@ -155,8 +168,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
-    /// The most recent event. It is complete only after `step`, `apply`, or inside a stop condition
-    /// of `run`, because the fast path does not fill it in.
+    /// The most recent event. Its fields are complete only after `step` or `apply`, or inside a
+    /// stop condition of `run`, because the event loop's fast path does not fill them in.
     [[nodiscard]] const Event& last_event() const { return last_; }
     /// Updates the durations in the measures up to the current time.
     void settle() { monitor_.advance(now_); }
@@ -173,7 +186,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
 
     // A wakeup is the event at which a node takes the next entry from its inbox.
     enum class PendingKind : std::uint8_t { start, message, timer, wakeup };
-    // A trace pointer that is not copied, because a fork must never write into its parent's trace.
+    // A pointer to the trace that is left out when the simulation is copied, because a copy must
+    // never write into the original's trace.
     struct Recorder {
         Trace* pointer = nullptr;
         Recorder() = default;
@@ -236,8 +250,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] TraceRow row_of(RowKind kind, NodeId node, NodeId peer) const;
     void add_row(RowKind kind, NodeId node, NodeId peer = no_node);
     EL_COLD void add_view_rows(NodeId node, const View& before, std::size_t known);
-    // Adds the trace row of a handled event. For a message, `body` locates its fields and `sent_ns`
-    // is when it was sent.
+    // Adds the trace row of an event that a node has handled. For a message, `body` is the offset
+    // of its fields in the trace, and `sent_ns` is when it was sent.
     void add_input_row(std::int64_t body, std::int64_t sent_ns);
     void add_notes(NodeId node, std::span<const Note> notes);
     void add_action_row(const Action& action, NodeId node);
@@ -261,8 +275,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
                   int plan = -1, std::uint32_t episode = 0);
-    // Schedules the action that undoes a fault. `episode` is the number of the crash or pause that
-    // it ends.
+    // Schedules the action that undoes a fault. For a crash or a pause, `episode` is the node's
+    // count of crashes or pauses, so that the repair cannot end a later one.
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
@@ -283,8 +297,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     bool change_links(const Action& action);
 
     // --- clocks ---
-    /// Computes a * b / c for a >= 0, rounded down, or up if `more` is c - 1. It does not overflow
-    /// for a <= 2^60 and clock rates b and c between 0.5e9 and 1.5e9.
+    /// Computes a * b / c for a >= 0. The result is rounded down by default, and rounded up if
+    /// `more` is c - 1. The computation does not overflow for a <= 2^60 and clock rates b and c
+    /// between 0.5e9 and 1.5e9.
     static std::int64_t scaled(std::int64_t a, std::int64_t b, std::int64_t c,
                                std::int64_t more = 0) {
         return (a / c) * b + ((a % c) * b + more) / c;
@@ -292,7 +307,7 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] std::int64_t clock_rate(NodeId node) const {
         return billion + node_config(node).clock_drift_ppb;
     }
-    /// How far a node's clock advances during `span` nanoseconds of true time after `clock_since_`.
+    /// How far a node's clock advances during `span` nanoseconds of true time, at its current rate.
     [[nodiscard]] std::int64_t local_span(NodeId node, std::int64_t span) const {
         return scaled(span, clock_rate(node), billion);
     }

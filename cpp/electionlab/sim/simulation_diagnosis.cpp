@@ -1,5 +1,5 @@
-// Explains why a cluster has no leader, which can be because an election is impossible or merely
-// unlikely.
+// Explains why a cluster has no leader. An election may be impossible, for example without a
+// quorum, or merely unlikely to succeed.
 
 #include <algorithm>
 #include <cmath>
@@ -36,7 +36,8 @@ double max_ms(const Value& option) {
 
 }  // namespace
 
-// Where membership can change, each candidate needs a quorum of its own configuration.
+// The form of `why_no_quorum` for protocols with membership changes. Nodes may disagree about the
+// membership, so each possible candidate is tested against its own set of voters.
 std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
     const auto can_vote = [&](NodeId node) {
         return node <= members_ && is_up(views[node - 1]) &&
@@ -60,7 +61,8 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
 
 std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
-        // A node with its own options may still be able to win.
+        // The cluster's options allow no leader, but a node whose options differ may still be able
+        // to win.
         for (const auto& [node, own] : own_options_) {
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
                 return "";
@@ -86,7 +88,8 @@ std::vector<NodeId> Simulation::needed_services() const {
     for (const ActorKind& kind : protocol_->actors(options_.get(), members_)) {
         for (NodeId left = kind.count; left > 0; --left) {
             ++node;
-            if (kind.name != "resource") {  // an election does not need the resource
+            // Skip the resource that leaders write to, because an election does not need it.
+            if (kind.name != "resource") {
                 services.push_back(node);
             }
         }
@@ -102,14 +105,15 @@ bool Simulation::linked(NodeId a, NodeId b) const {
 }
 
 std::string Simulation::why_no_leader() const {
-    NodeId waiting = 0;  // the members that have not started yet
+    NodeId waiting = 0;  // the number of members that have not started yet
     NodeId paused = 0;
     for (NodeId node = 1; node <= members_; ++node) {
         const Slot& slot = slots_[node - 1];
         paused += slot.paused;
         waiting += !slot.up && !slot.started;
     }
-    if (waiting > 0 && now_ == Instant{}) {  // the nodes are just about to start
+    // At time 0 the nodes are about to start, so there is no problem to report.
+    if (waiting > 0 && now_ == Instant{}) {
         return "";
     }
     if (std::ranges::none_of(views(), is_up)) {
@@ -208,7 +212,8 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    // Without a majority rule, `why_no_leader` cannot know which nodes the protocol needs.
+    // This protocol does not elect by majority, so any missing node or cut link might be what
+    // blocks it. `why_no_leader` cannot tell, so report them here as likely causes.
     if (!description_->about.majority) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +

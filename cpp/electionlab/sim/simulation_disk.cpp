@@ -6,7 +6,8 @@
 
 namespace electionlab {
 
-// Starts the write that the handler requested, if any, and updates the published disk. Returns when
+// Starts the disk write that the handler requested, if any. It also updates the "published" copy of
+// the disk, which is the state that the node's messages may depend on. Returns the time at which
 // the handler's messages may be sent.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
@@ -14,7 +15,8 @@ Instant Simulation::use_disk(NodeId node, Slot& slot) {
         if (!effects_->has_sends()) {
             return leaves;
         }
-        settle_writes(now_);  // apply earlier writes first
+        // Apply the finished writes first, so that the comparison below uses up-to-date data.
+        settle_writes(now_);
         if (!protocol_->disk_type().equal(published_of(slot), cell_of(slot))) {
             if (leaves == now_) {
                 copy_disk(published_of(slot), cell_of(slot));
@@ -31,14 +33,16 @@ Instant Simulation::write(NodeId node) {
     Slot& slot = slots_[node - 1];
     const Distribution& delay = node_config(node).write_delay;
     if (!writes_.empty()) {
-        settle_writes(now_);  // an older write must not overwrite this one
+        // Apply the finished writes first, so that an older write cannot overwrite this one later.
+        settle_writes(now_);
     }
     if (delay.is_zero() && slot.disk_ready <= now_) {
         copy_disk(stable_of(slot), cell_of(slot));
         row(RowKind::write, node);
         return now_;
     }
-    // Group commit: if the node's last write is still queued behind another, this one joins it.
+    // If the node's previous write is still waiting behind another write, this write is merged with
+    // it and finishes at the same time (group commit).
     bool joins = false;
     for (std::size_t i = 0; i < writes_.size() && !joins; ++i) {
         joins = writes_[i].node == node && writes_[i].done < slot.disk_ready;
@@ -96,7 +100,7 @@ void Simulation::settle_writes(Instant t) {
 
 const void* Simulation::durable(NodeId node) const {
     const void* disk = protocol_->node_type().stable(cell(node));
-    // The writes are in order of age, so the newest finished one wins.
+    // `writes_` is sorted oldest first, so the loop ends with the node's newest finished write.
     for (std::size_t i = 0; i < writes_.size(); ++i) {
         const Write& write = writes_[i];
         if (write.node == node && write.persists && write.done <= now_) {

@@ -1,4 +1,5 @@
-// The part of `Simulation` that reports its state: pending events, traffic and the fingerprint.
+// The part of `Simulation` that reports its state: pending events, message counts, and a hash of
+// the whole state.
 #include <algorithm>
 #include <utility>
 
@@ -141,8 +142,8 @@ std::int64_t Simulation::leader_traffic() const {
     return sum;
 }
 
-// Sequence numbers are not hashed. Only the order that they define is, because their values do not
-// affect the run.
+// The hash covers the order of the pending events but not their sequence numbers, because only the
+// order affects the run.
 std::uint64_t Simulation::fingerprint() const {
     std::uint64_t hash = golden_gamma;
     const auto word = [&](auto value) { hash_word(hash, static_cast<std::uint64_t>(value)); };
@@ -157,7 +158,8 @@ std::uint64_t Simulation::fingerprint() const {
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
         } else if (p.tags.kind == PendingKind::timer) {
-            // For a queued timer, hash whether it is stale instead of its sequence number.
+            // For a queued timeout, the sequence number only tells whether the timer has since been
+            // reset or cancelled. Hash that fact instead of the number.
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);

@@ -22,7 +22,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
 
     Instant arrives = leaves + link.delay.draw(stream, draw + 1);
     DropReason lost = DropReason::none;
-    // A message that waits for a disk write is checked against cuts later.
+    // Drop the message if its link is cut and it leaves now. A message that first waits for a disk
+    // write is checked later, because the link may heal in the meantime.
     if (leaves == now_ && network_.is_cut(from, to)) {
         lost = DropReason::cut;
         ++counts_.cut;
@@ -82,8 +83,9 @@ Instant& Simulation::last_arrival(NodeId from, NodeId to) {
     return last_arrival_.at(from, to);
 }
 
-// The latest arrival time among the messages that have already left on a link. A message that does
-// not wait for the disk must arrive after that time, but it may overtake messages that still wait.
+// Returns the latest arrival time of the messages in flight on a link, ignoring those that still
+// wait for a disk write. On a FIFO link, a message that need not wait for the disk must arrive
+// after that time, but it may overtake the waiting messages.
 Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
     Instant last;
     queue_.for_each([&](const QueueKey& key) {
@@ -236,7 +238,9 @@ void Simulation::throw_no_such_message(const Action& which) const {
 bool Simulation::act_on_message(const Action& action) {
     const std::optional<QueueKey> key = find_message(action);
     if (!key || (action.kind == ActionKind::deliver && !has_left(key->slot()))) {
-        return false;  // the action was scheduled, and its message is gone or has not left yet
+        // The message is gone or has not been sent yet. This can happen to an action that was
+        // scheduled in advance.
+        return false;
     }
     const std::uint32_t slot = key->slot();
     const Instant due{key->at};
@@ -270,7 +274,8 @@ bool Simulation::act_on_message(const Action& action) {
         queue_.push(QueueKey::make(due + action.duration, next_order(), slot));
         return action.duration.ns > 0;
     }
-    // The drop or delivery begins a step, which replaces the action's own step.
+    // Dropping or delivering the message counts as a step. Take back the step that the action
+    // began, so that only one step is counted.
     queue_.remove(slot);
     --step_;
     if (action.kind == ActionKind::drop) {
@@ -281,9 +286,9 @@ bool Simulation::act_on_message(const Action& action) {
     return true;
 }
 
-// Called before links are healed. It marks the messages that waited for a disk write and then left
-// while their link was cut, so that they are still lost. Such a message leaves at the very start of
-// the instant in which the write finishes.
+// Marks the messages that left after a disk write while their link was cut. It is called before
+// links are healed, so that these messages are still lost. Such a message leaves at the very start
+// of the instant in which the write finishes.
 void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;
@@ -297,8 +302,8 @@ void Simulation::mark_sent_into_cut() {
     });
 }
 
-// Called after links have changed. On FIFO links, it ensures that new messages arrive after those
-// already in flight.
+// Ensures that new messages on FIFO links arrive after the messages already in flight. It is called
+// after link settings have changed.
 void Simulation::keep_order_of_links() {
     const auto note = [&](const QueueKey& key) {
         const Pending& p = bodies_[key.slot()];

@@ -17,7 +17,8 @@ void Simulation::forget_memory(NodeId node) {
     protocol_->memory_type().create(memory);
 }
 
-// Where membership can change, the measures refer to the leader's configuration.
+// Tells the monitor when the leader's cluster membership has changed, because majorities and
+// agreement are measured against that membership.
 void Simulation::follow_configuration() {
     const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
     const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
@@ -47,17 +48,21 @@ bool Simulation::start(NodeId node, Duration after) {
     if (step_ == 0 || after.ns > 0) {
         queue_.push(QueueKey::make(now_ + after, next_order(), place));
     } else {
-        --step_;  // the start event replaces the action's own step
+        // The start counts as a step. Take back the step that the action began, so that only one
+        // step is counted.
+        --step_;
         handle_slow_path(place);
     }
     return true;
 }
 
-// Advances time by `span` for one node only, which moves its clocks and brings its timers closer.
-// All timers that expire within the span fire in order in this one step, including those that their
-// handlers set.
+// Advances time by `span` for one node only. The node's clocks move forward, and its timers become
+// due that much sooner. All timers that expire within the span fire in order in this one step,
+// including timers that are set during the span.
 bool Simulation::pass_time(NodeId node, Duration span) {
-    constexpr int most = 100'000;  // stops a timer of length 0 that keeps setting itself
+    // Limit the number of timeouts, because a timer of length 0 that keeps setting itself would
+    // loop forever.
+    constexpr int most = 100'000;
     const auto pass = [&](Duration part) {
         slots_[node - 1].clock_offset += Duration{scaled(part.ns, clock_rate(node), billion)};
         for (std::size_t place = first_slot(node); place < first_slot(node + 1); ++place) {
@@ -104,8 +109,8 @@ bool Simulation::set_timer(NodeId node, const Action& action) {
     return true;
 }
 
-// Overwrites fields of a node's state. The new disk counts as durable and published, so the
-// invariants apply only to later changes.
+// Overwrites fields of a node's state. The new disk state counts as already durable and known to
+// other nodes, so this change cannot itself violate an invariant.
 bool Simulation::set_state(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
     if (!slot.up) {
@@ -143,14 +148,15 @@ NodeOptions Simulation::changed_options(NodeId node, const Action& action) const
         own_options(node), action.fields, slots_[node - 1].up, "set_options");
 }
 
-// The node's next handler sees the new options. Timers that are running keep their deadlines.
+// Changes a node's options. The node's next handler sees the new options, but timers that are
+// already armed keep their deadlines.
 bool Simulation::set_options(NodeId node, const Action& action) {
     const NodeOptions changed = changed_options(node, action);
     return std::exchange(own_options_[node], changed).given != changed.given;
 }
 
-// Sets the random stream of each of the node's timers now, so that `arm` need not check for a
-// `timeout_seed`.
+// Assigns the random streams of a node's timers in advance, for a node with a `timeout_seed`. This
+// saves `arm` from checking for that seed whenever a timer is set.
 void Simulation::seed_timeouts(NodeId node) {
     for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
         const auto place = layout_.place(slot);
@@ -198,16 +204,19 @@ bool Simulation::crash(NodeId node) {
     }
     ++slot.incarnation;
     slot.paused = false;
-    if (!slot.plain) {  // the inbox of a plain node is empty
+    // A node with the flag `plain` always has an empty inbox, so there is nothing to clear.
+    if (!slot.plain) {
         clear_inbox(node);
     }
-    if (!slot.up) {  // the node has not started yet, so cancel its start
+    if (!slot.up) {
+        // The node has not started yet, so cancel its start.
         slot.started = true;
         if (const std::uint32_t start = find_start(node); start != no_slot) {
             queue_.remove(start);
             free_slot(start);
         }
-        // In a warm start the node has already run before time 0, so its disk must hold that state.
+        // A cluster with an initial leader is assumed to have run before time 0. Run the start
+        // handler, so that the node's disk holds the state from that earlier time.
         if (config_->initial_leader != no_node) {
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
@@ -224,7 +233,9 @@ bool Simulation::crash(NodeId node) {
     }
     copy_disk(cell_of(slot), stable_of(slot));
     forget_memory(node);
-    if (slot.disk_ready > now_) {  // messages may be waiting for the unfinished write
+    // If a write is unfinished, messages may be waiting for it. Collect them, so that they are
+    // dropped below.
+    if (slot.disk_ready > now_) {
         hold_unsent(node);
     }
     if (!scheduled_.empty() && slot.busy_until >= now_) {
@@ -311,8 +322,9 @@ bool Simulation::resume(NodeId node) {
     return true;
 }
 
-// A new offset makes the wall clock jump, and also `context.clock` if the node has no monotonic
-// clock. It does not affect timers. A new drift applies to both clocks from now on.
+// Changes the offset or the drift of a node's clock. A new offset makes the wall clock jump, and
+// also `context.clock` if the node has no monotonic clock. The offset does not affect timers. A new
+// drift applies to both clocks from now on.
 bool Simulation::set_clock(NodeId node, const Action& action) {
     NodeConfig& config = own_config(node);
     Slot& slot = slots_[node - 1];

@@ -7,8 +7,9 @@
 
 namespace electionlab {
 
-// Adds an event to its node's inbox if the node is paused or busy, or needs processing time for it.
-// Queueing counts as a step. Returns false if the node can handle the event immediately.
+// Adds an event to its node's inbox if the node is paused or busy, or if the event takes time to
+// process. Queueing the event counts as a step. Returns false if the node can handle the event
+// immediately.
 bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     const NodeId node = bodies_[slot].to;
     const Slot& there = slots_[node - 1];
@@ -75,7 +76,8 @@ void Simulation::process_inbox(NodeId node) {
     schedule_wakeup(node);
 }
 
-// A slow node starts to process the first message in its inbox, and is busy until it has finished.
+// Starts processing the first message in a slow node's inbox. The node is busy until the processing
+// time has passed.
 void Simulation::start_processing(NodeId node) {
     Slot& slot = slots_[node - 1];
     const auto stream = random_stream(key_, node, Purpose::processing);
@@ -84,8 +86,8 @@ void Simulation::start_processing(NodeId node) {
     inboxes_[node - 1].in_progress = true;
 }
 
-// Schedules a wakeup for the time when the node becomes free, unless it is paused or its inbox is
-// empty.
+// Schedules the event at which the node continues with its inbox, for the time when the node
+// becomes free. Does nothing if the node is paused or its inbox is empty.
 void Simulation::schedule_wakeup(NodeId node) {
     const Slot& slot = slots_[node - 1];
     if (inboxes_[node - 1].first == no_slot || inboxes_[node - 1].wakeup != no_slot ||
@@ -200,7 +202,8 @@ void Simulation::release_unsent(NodeId node) {
     if (held_messages_.empty()) {
         return;
     }
-    std::vector<Instant> latest(std::size_t{actors_} + 1);  // the last arrival per receiver
+    // For each receiver, the latest arrival time so far. It keeps messages on FIFO links in order.
+    std::vector<Instant> latest(std::size_t{actors_} + 1);
     std::erase_if(held_messages_, [&](const QueueKey& key) {
         Pending& p = bodies_[key.slot()];
         if (p.from != node) {

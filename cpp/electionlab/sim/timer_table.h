@@ -1,8 +1,9 @@
 // The deadlines of all timers. Each timer has a fixed slot, so re-arming it is a single store.
 //
-// The earliest deadline is found in a tree with 64 children per block, and a block is rescanned
-// only after its earliest timer has changed. For small clusters this is faster than a heap, because
-// the timer that a heartbeat re-arms is rarely the earliest one.
+// The earliest deadline is found with a tree whose blocks have 64 children each. Each block caches
+// its earliest timer, and is scanned again only after that timer has changed. For small clusters
+// this is faster than a heap, because the timer that a heartbeat re-arms is rarely the earliest
+// one.
 #pragma once
 
 #include <algorithm>
@@ -21,18 +22,22 @@ namespace electionlab {
 class TimerTable {
  public:
     struct Due {
-        std::int64_t at = Instant::never().ns;  ///< `never` means that the timer is not armed
-        /// The sequence number that breaks ties. An expired timer keeps it until it is set or
-        /// cancelled.
+        /// The deadline in nanoseconds, or `never` if the timer is not armed.
+        std::int64_t at = Instant::never().ns;
+        /// The sequence number that orders events with the same time. An expired timer keeps its
+        /// number until the timer is set again or cancelled.
         std::uint64_t order = 0;
     };
     struct Slot : Due {
         std::uint32_t draws = 0;  ///< the number of timeouts drawn for this timer
-        RandomStream stream{};    ///< the source of those draws; key 0 means not yet computed
+        /// The random stream for this timer's timeouts. A key of 0 means that the stream is not
+        /// computed yet.
+        RandomStream stream{};
     };
 
     void reset(std::size_t slots) {
-        slots = std::max(slots, std::size_t{1});  // so that `earliest` always has a slot to return
+        // Keep at least one slot, so that `earliest` always has a slot to return.
+        slots = std::max(slots, std::size_t{1});
         slots_.assign(slots + 1, Slot{});
         std::size_t levels = 0;
         for (std::size_t blocks = slots; blocks > block_size; ++levels) {
@@ -64,10 +69,11 @@ class TimerTable {
             update_blocks(slot);
         }
     }
-    /// Cancels a timer. If it has already expired and is queued at its node, that timeout becomes
-    /// stale.
+    /// Cancels a timer. If the timer has already expired and its timeout waits in the node's inbox,
+    /// that timeout will be ignored.
     EL_HOT void cancel(std::size_t slot) {
-        if (slots_[slot].order != 0) {  // 0 means already cancelled, or never set
+        // A sequence number of 0 means that the timer was never set or is already cancelled.
+        if (slots_[slot].order != 0) {
             set(slot, Instant::never(), 0);
         }
     }
@@ -95,8 +101,9 @@ class TimerTable {
         }
         return earliest_;
     }
-    /// Whether every timer expires after (at, order). It searches for the earliest timer only if
-    /// the cached bound does not decide this.
+    /// Whether every timer expires after an event with the time `at` and the sequence number
+    /// `order`. It first tries a cached lower bound, and searches for the earliest timer only if
+    /// that bound is not enough.
     [[nodiscard]] EL_HOT bool none_before(std::int64_t at, std::uint64_t order) {
         if (before({at, order}, first_)) {
             return true;
@@ -106,14 +113,15 @@ class TimerTable {
 
  private:
     static constexpr std::size_t block_size = 64;
-    static constexpr std::size_t unknown = static_cast<std::size_t>(-1);  // must be recomputed
+    // Marks a cached slot index that is out of date and must be recomputed.
+    static constexpr std::size_t unknown = static_cast<std::size_t>(-1);
 
     EL_HOT static bool before(const Due& a, const Due& b) {
         return a.at < b.at || (a.at == b.at && a.order < b.order);
     }
 
-    // Updates the cached minimum of each block that contains `slot`. If `slot` was that minimum,
-    // the block must be rescanned.
+    // Updates the cached earliest timer of each block that contains `slot`. If `slot` was a block's
+    // earliest timer, the block is marked to be scanned again.
     EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
@@ -160,7 +168,9 @@ class TimerTable {
         Slot* const slots = slots_.data();
         const std::int64_t behind = std::exchange(slots[end].at, std::int64_t{-1});
         const Slot* best = slots + begin;
-        std::int64_t second = Instant::never().ns - 1;  // below `never`, to skip unarmed slots
+        // The second earliest deadline so far. It starts just below `never`, so that the loop skips
+        // unarmed timers.
+        std::int64_t second = Instant::never().ns - 1;
         for (const Slot* slot = best + 1;; ++slot) {
             if (slot->at > second) {
                 continue;
@@ -177,12 +187,15 @@ class TimerTable {
         return static_cast<std::size_t>(best - slots);
     }
 
-    CopiedList<Slot> slots_;  // has one extra slot at the end, as a sentinel
+    // All timers, plus one extra slot at the end that `scan` uses as a sentinel.
+    CopiedList<Slot> slots_;
     // The earliest slot of each block, for each level of the tree.
     CopiedList<std::vector<std::size_t>> levels_;
     std::size_t earliest_ = unknown;
-    Due first_;   // the earliest deadline, or a lower bound for it while `earliest_` is unknown
-    Due others_;  // a lower bound for the deadlines of all other timers
+    // The earliest deadline. While `earliest_` is unknown, this is only a lower bound.
+    Due first_;
+    // A lower bound for the deadlines of all timers other than the earliest.
+    Due others_;
 };
 
 }  // namespace electionlab

@@ -1,7 +1,8 @@
 // Lets a caller stop the engine in the middle of an event.
 //
-// A run can normally be stopped between events. That is not enough for an untrusted file, because
-// one action can touch millions of links. Loops whose length a file controls call `Watchdog::poll`.
+// A run can normally be stopped only between events. That is not enough when replaying an untrusted
+// file, because a single action can touch millions of links. Every loop whose length depends on
+// such a file therefore calls `Watchdog::poll`.
 #pragma once
 
 #include <functional>
