@@ -69,12 +69,15 @@ void bind_trace(py::module_& m) {
             "The action in a row of kind 'action', as a dictionary; None if nothing was done.")
         .def(
             "text", [](const Trace& t, py::ssize_t i) { return t.text_of(row_at(t, i)); },
-            py::arg("row"), "A row's reason or violation as text; empty when it has none.")
+            py::arg("row"), "A row's note, violation or action in words, or an empty string.")
         .def(
             "line", [](const Trace& t, py::ssize_t i) { return t.line(row_at(t, i)); },
             py::arg("row"), "A row as one readable line.")
         .def(
-            "entry", [](const Trace& t, py::ssize_t i) { return to_python(t.entry(row_at(t, i))); },
+            "entry",
+            [](const Trace& t, py::ssize_t i) {
+                return to_python(t.entry_with_text(row_at(t, i)));
+            },
             py::arg("row"), "A row as a dictionary, with names instead of numbers.")
         .def(
             "json",

@@ -197,7 +197,7 @@ Value::List log_rows(const Trace& trace, std::int64_t first, std::int64_t last) 
     last = std::min(last, static_cast<std::int64_t>(trace.size()));
     for (std::int64_t i = first; i < last; ++i) {
         const TraceRow row = trace.row(static_cast<std::size_t>(i));
-        Dict entry = trace.entry(row);
+        Dict entry = trace.entry_with_text(row);
         entry.emplace_back("line", trace.line(row));
         rows.push_back(exact(std::move(entry)));
     }

@@ -27,8 +27,8 @@ EffectBuffer::~EffectBuffer() {
     ::operator delete(begin_);
 }
 
-void EffectBuffer::add_note(const Note& note) {
-    notes_.push_back(note);
+void EffectBuffer::add_note(const char* format, std::int64_t first, std::int64_t second) {
+    notes_.push_back(Note::unchecked(format, first, second));
     needs_cleanup_ = true;
 }
 

@@ -332,7 +332,9 @@ void Service::tick() {
         const NodeId client = db_.find_session(session)->client;
         const std::int64_t number = find(session)->number;
         work_.notes.push_back(
-            {"expires session {} because node {} has been silent for too long", session, client});
+            {"[expires_session] expires session {session} because node {client:node} has been "
+             "silent for too long",
+             session, client});
         end_session(session);
         if (number != 0) {
             work_.sends.emplace_back(client, ConnectionClosed{session, number});
@@ -361,8 +363,9 @@ void Service::on(NodeId client, const Connect& m) {
     SessionId session = m.session;
     if (m.last_zxid > db_.zxid) {
         work_.notes.push_back(
-            {"refuses a client that has seen zxid {}, because its own last zxid is {}", m.last_zxid,
-             db_.zxid});
+            {"[refuses_newer_client] refuses a client that has seen zxid {client_zxid}, because "
+             "its own last zxid is {own_zxid}",
+             m.last_zxid, db_.zxid});
         return;
     }
     if (session == 0) {
@@ -569,7 +572,8 @@ void SessionClient::ping_due() {
 void SessionClient::silence() {
     if (c_.link == ClientState::connected) {
         work_.notes.push_back(
-            {"disconnects because the service has been silent for 2/3 of the session timeout"});
+            {"[service_times_out] disconnects because the service has been silent for 2/3 of the "
+             "session timeout"});
         disconnect();
     } else {
         connect();
@@ -611,7 +615,8 @@ void SessionClient::on(const Expired& m) {
 void SessionClient::on(const ConnectionClosed& m) {
     if (c_.link == ClientState::connected && m.session == c_.session &&
         m.connection == c_.connection) {
-        work_.notes.push_back({"is disconnected because its connection was closed"});
+        work_.notes.push_back(
+            {"[connection_closed] is disconnected because its connection was closed"});
         disconnect();
     }
 }

@@ -512,7 +512,7 @@ void apply_effects(ServiceEffects& work, Effects& effects) {
         effects.persist();
     }
     for (const Note& note : work.notes) {
-        effects.note(note.text, note.first, note.second);
+        effects.note(note);
     }
     for (auto& [to, message] : work.sends) {
         std::visit([&, client = to](auto& m) { effects.send(client, std::move(m)); }, message);
@@ -524,7 +524,7 @@ void apply_effects(ServiceEffects& work, Effects& effects) {
 template <class Timer, class Effects>
 void apply_effects(ClientEffects& work, NodeId service, Effects& effects) {
     for (const Note& note : work.notes) {
-        effects.note(note.text, note.first, note.second);
+        effects.note(note);
     }
     if (work.cancel_ping) {
         effects.cancel_timer(Timer::ping);

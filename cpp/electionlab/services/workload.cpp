@@ -181,7 +181,7 @@ class EffectsWithWorkload final : public EffectBuffer {
             sent(head.to, head.kind);
         }
         for (const Note& wanted : election_->notes()) {
-            note(wanted.text, wanted.first, wanted.second);
+            note(wanted);
         }
     }
 
@@ -539,7 +539,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         } else if (!own.view.leads() && work.leads) {
             work.leads = false;
             if (context.options.work.keeps_working && work.takeover != 0 && !work.fenced) {
-                return effects.note("keeps working, although it no longer leads");
+                return effects.note(
+                    "[works_without_leading] keeps working, although it no longer leads");
             }
             effects.cancel_timer(next_job_);
             effects.cancel_timer(write_);
@@ -614,7 +615,9 @@ class WithWorkload final : private Types, public AnyProtocol {
 
     void fence_off(Work& work, EffectsWithWorkload& effects) const {
         work.fenced = true;
-        effects.note("is fenced off because another node has taken over the resource");
+        effects.note(
+            "[is_fenced_by_resource] is fenced off because another node has taken over the "
+            "resource");
         effects.cancel_timer(next_job_);
         effects.cancel_timer(write_);
     }

@@ -389,7 +389,8 @@ void Simulation::run_plan(int number) {
     }
     begin_event(RowKind::action, no_node);
     if (takes_down && monitor_.live_members() <= plan.plan.keep_up) {
-        return skip_action(action.kind, no_node, "is skipped because too few members are up");
+        return skip_action(action.kind, no_node,
+                           "[skipped_too_few_up] is skipped because too few members are up");
     }
     if (execute(action, no_node, &target) && repairs && !action.repair_after) {
         repair(action, last_.node, repair_after);

@@ -132,43 +132,32 @@ void SimulationCore::add_input_row(std::int64_t body, std::int64_t sent_ns) {
 void SimulationCore::add_notes(NodeId node, std::span<const Note> notes) {
     for (const Note& note : notes) {
         TraceRow r = row_of(RowKind::note, node, no_node);
-        r.text = trace_->intern(note.text);
-        r.first = note.first;
-        r.second = note.second;
+        trace_->set_note(r, note);
         trace_->append(r);
     }
 }
 
-// Describes an action's parameters for its trace row. The action's kind and node are left out,
-// because the row stores them separately.
-static std::string details_of(const Action& action) {
-    if (action.kind == ActionKind::command) {
-        const auto* fields = action.fields.get_if<Value::Dict>();
-        return action.command +
-               (fields == nullptr || fields->empty() ? "" : "(" + in_words(action.fields) + ")");
+// Says how the node of an action was chosen, if the user did not give its number.
+static Note target_note(Target target) {
+    switch (target) {
+        case Target::leader:
+            return {"[targets_leader] (the leader)"};
+        case Target::follower:
+            return {"[targets_follower] (a follower)"};
+        case Target::random:
+            return {"[targets_random_node] (drawn at random)"};
+        default:
+            return {"[targets_trigger] (which met the condition)"};
     }
-    if (action.kind == ActionKind::set_options) {
-        return in_words(action.fields);
-    }
-    Value::Dict rest;
-    const Value whole = action.to_value();
-    for (const auto& [name, value] : *whole.get_if<Value::Dict>()) {
-        if (name != "action" && name != "node" && name != "copy") {
-            rest.emplace_back(name == "sender" ? "from" : name == "receiver" ? "to" : name, value);
-        }
-    }
-    constexpr std::string_view chosen[] = {"", "(the leader)", "(a follower)", "(drawn at random)",
-                                           "(which met the condition)"};
-    const std::string who(chosen[static_cast<std::size_t>(action.target)]);
-    return who + (who.empty() || rest.empty() ? "" : " ") + (rest.empty() ? "" : in_words(rest));
 }
 
 void SimulationCore::add_action_row(const Action& action, NodeId node) {
     TraceRow r = row_of(RowKind::action, node, no_node);
     r.detail = static_cast<std::uint8_t>(action.kind);
     r.message = action.message > 0 ? action.message : -1;
-    if (const std::string details = details_of(action); !details.empty()) {
-        r.text = trace_->intern(unfilled(details));
+    if (action.target != Target::node && action.kind != ActionKind::command &&
+        action.kind != ActionKind::set_options) {
+        trace_->set_note(r, target_note(action.target));
     }
     Action done = action;
     if (node != no_node) {
@@ -198,8 +187,8 @@ void SimulationCore::add_view_rows(NodeId node, const View& before, std::size_t 
     }
     for (const Violation& violation : monitor_.violations().subspan(known)) {
         TraceRow r = row_of(RowKind::violation, node, violation.other);
-        r.text = trace_->intern(std::string(violation.invariant) + ": node {} was also leader");
-        r.first = violation.other;
+        r.body = trace_->intern(violation.invariant);
+        trace_->set_note(r, {"[other_leader] node {other:node} was also leader", violation.other});
         trace_->append(r);
     }
 }
@@ -211,7 +200,7 @@ void SimulationCore::report_violations(const std::vector<std::string>& names, st
         monitor_.add_violation({step_, now_, name, node, no_node, views_[node - 1].epoch});
         if (trace_) {
             TraceRow r = row_of(RowKind::violation, node, no_node);
-            r.text = trace_->intern(name);
+            r.body = trace_->intern(name);
             trace_->append(r);
         }
     }
@@ -433,7 +422,7 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
 }
 
 // Records an action that is skipped. It still gets a trace row, because every step must have one.
-void SimulationCore::skip_action(ActionKind kind, NodeId node, std::string_view why) {
+void SimulationCore::skip_action(ActionKind kind, NodeId node, NoteFormat<> why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
     last_.detail = static_cast<std::uint8_t>(kind);
@@ -441,7 +430,7 @@ void SimulationCore::skip_action(ActionKind kind, NodeId node, std::string_view 
     if (trace_) {
         TraceRow r = row_of(RowKind::action, node, no_node);
         r.detail = last_.detail;
-        r.text = trace_->intern(why);
+        trace_->set_note(r, Note(why));
         trace_->append(r);
     }
 }

@@ -270,7 +270,7 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
 
     // --- deferred actions ---
     bool defer(const Action& action);
-    void skip_action(ActionKind kind, NodeId node, std::string_view why);
+    void skip_action(ActionKind kind, NodeId node, NoteFormat<> why);
     [[nodiscard]] RandomStream plan_stream(int number) const;
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,

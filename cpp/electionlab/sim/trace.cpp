@@ -124,41 +124,53 @@ std::int32_t Trace::intern(std::string_view words) {
     return number;
 }
 
-std::string fill(std::string_view text, std::int64_t first, std::int64_t second) {
-    std::string out;
-    std::int64_t next = first;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        if (text.substr(i, 4) == "{{}}") {
-            out += "{}";
-            i += 3;
-        } else if (text.substr(i, 2) == "{}") {
-            out += std::to_string(next);
-            next = second;
-            ++i;
-        } else {
-            out += text[i];
-        }
-    }
-    return out;
+void Trace::set_note(TraceRow& row, const Note& note) {
+    row.text = intern(note.format);
+    row.first = note.values[0];
+    row.second = note.values[1];
 }
 
-std::string unfilled(std::string text) {
-    for (std::size_t at = 0; (at = text.find("{}", at)) != std::string::npos; at += 4) {
-        text.replace(at, 2, "{{}}");
-    }
-    return text;
+Note Trace::note_of(const TraceRow& row) const {
+    return Note::unchecked(texts_[static_cast<std::size_t>(row.text)].c_str(), row.first,
+                           row.second);
 }
 
 std::string epoch_suffix(const About& about, std::int64_t epoch) {
     return epoch == 0 ? "" : ", " + std::string(about.epoch_word) + " " + std::to_string(epoch);
 }
 
-std::string Trace::text_of(const TraceRow& row) const {
-    return row.text < 0 ? ""
-                        : fill(texts_[static_cast<std::size_t>(row.text)], row.first, row.second);
+namespace {
+
+// An action's arguments, apart from the node and the copy of a message that it applies to.
+EL_SMALL Value::Dict arguments_of(const Value& action) {
+    Value::Dict arguments;
+    if (const auto* all = action.get_if<Value::Dict>()) {
+        for (const auto& [name, value] : *all) {
+            // A command without fields may have null or an empty dictionary, with the same meaning.
+            const bool is_empty = name == "fields" && value.keys().empty();
+            if (name != "action" && name != "node" && name != "copy" && !is_empty) {
+                arguments.emplace_back(name, value);
+            }
+        }
+    }
+    return arguments;
 }
 
-namespace {
+EL_SMALL std::string arguments_in_words(ActionKind kind, const Value& action) {
+    if (const auto* command = action["command"].get_if<std::string>()) {
+        const Value& fields = action["fields"];
+        return *command + (fields.keys().empty() ? "" : "(" + in_words(fields) + ")");
+    }
+    if (kind == ActionKind::set_options && !action.is_null()) {
+        return in_words(action["options"]);
+    }
+    Value::Dict arguments = arguments_of(action);
+    for (auto& argument : arguments) {
+        std::string& name = argument.first;
+        name = name == "sender" ? "from" : name == "receiver" ? "to" : name;
+    }
+    return in_words(std::move(arguments));
+}
 
 std::string_view in_words(DropReason reason) {
     switch (reason) {
@@ -193,6 +205,20 @@ std::string_view in_words(WaitReason reason) {
 }
 
 }  // namespace
+
+std::string Trace::text_of(const TraceRow& row) const {
+    std::string text = row.text < 0 ? "" : note_of(row).sentence();
+    if (row.kind == RowKind::violation) {
+        text.insert(0, text.empty() ? "" : ": ");
+        text.insert(0, texts_[static_cast<std::size_t>(row.body)]);
+    } else if (row.kind == RowKind::action) {
+        const std::string arguments =
+            arguments_in_words(static_cast<ActionKind>(row.detail), action_of(row));
+        text += text.empty() || arguments.empty() ? "" : " ";
+        text += arguments;
+    }
+    return text;
+}
 
 std::string Trace::line(const TraceRow& row) const {
     char stamp[64];
@@ -249,8 +275,10 @@ std::string Trace::line(const TraceRow& row) const {
             what = "  VIOLATION at " + who + ": " + text_of(row);
             break;
         case RowKind::action:
-            what = who + ": " + std::string(enum_name(static_cast<ActionKind>(row.detail))) +
-                   (row.text < 0 ? "" : " " + text_of(row));
+            what = who + ": " + std::string(enum_name(static_cast<ActionKind>(row.detail)));
+            if (const std::string text = text_of(row); !text.empty()) {
+                what += " " + text;
+            }
             break;
         case RowKind::wait:
             what = who + ": " +
@@ -300,9 +328,27 @@ Value::Dict Trace::entry(const TraceRow& row) const {
         add("action", enum_name(static_cast<ActionKind>(row.detail)));
     }
     add("other_ns", row.other_ns, row.other_ns >= 0);
-    const std::string text = text_of(row);
-    add("text", text, !text.empty());
+    add_details(row, entry);
     return entry;
+}
+
+EL_SMALL void Trace::add_details(const TraceRow& row, Value::Dict& entry) const {
+    if (row.kind == RowKind::violation) {
+        entry.emplace_back("invariant", Value(texts_[static_cast<std::size_t>(row.body)]));
+    } else if (Value::Dict arguments = arguments_of(action_of(row)); !arguments.empty()) {
+        entry.emplace_back("fields", Value(std::move(arguments)));  // notes of actions have none
+    }
+    if (row.text >= 0) {
+        note_of(row).add_to(entry);
+    }
+}
+
+Value::Dict Trace::entry_with_text(const TraceRow& row) const {
+    Value::Dict result = entry(row);
+    if (std::string text = text_of(row); !text.empty()) {
+        result.emplace_back("text", Value(std::move(text)));
+    }
+    return result;
 }
 
 std::string Trace::hash_text() const {
@@ -319,13 +365,13 @@ std::uint64_t Trace::hash() const {
              {r.step, r.at.ns, static_cast<std::int64_t>(r.kind), std::int64_t{r.node},
               std::int64_t{r.peer}, r.message, std::int64_t{r.message_kind}, std::int64_t{r.timer},
               std::int64_t{r.detail}, static_cast<std::int64_t>(r.role), std::int64_t{r.leader},
-              r.epoch, r.other_ns, r.first, r.second}) {
+              r.epoch, r.other_ns}) {
             hash_word(hash, static_cast<std::uint64_t>(word));
         }
-        for (const char c : text_of(r)) {
-            hash_word(hash, static_cast<unsigned char>(c));
-        }
-        for (const char c : message_of(r).to_json()) {
+        Value::Dict details;
+        add_details(r, details);
+        const Value fields = details.empty() ? message_of(r) : Value(std::move(details));
+        for (const char c : fields.to_json()) {
             hash_word(hash, static_cast<unsigned char>(c));
         }
     }

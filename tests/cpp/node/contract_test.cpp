@@ -219,13 +219,13 @@ TEST_CASE("effects: clearing the buffer removes all effects of the last handler"
     effects.broadcast(Bully::Election{});
     effects.set_timer(1, TimerSpec::fixed(ms(3)));
     effects.cancel_timer(2);
-    effects.note("why {} and {}", 1, 2);
+    effects.note("why {first} and {second}", 1, 2);
     CHECK(effects.persists());
     CHECK(effects.sends().size() == 2);
     CHECK(effects.sends()[1].to == no_node);
     CHECK(effects.timers().size() == 2);
     CHECK(effects.notes().size() == 1);
-    CHECK(fill(effects.notes()[0].text, 1, 2) == "why 1 and 2");
+    CHECK(effects.notes()[0].sentence() == "why 1 and 2");
     effects.clear();
     CHECK_FALSE(effects.persists());
     CHECK(effects.sends().empty());

@@ -106,7 +106,7 @@ struct Watch {
                          Effects& effects) {
         if (timer == Timer::suspect) {
             s.memory.suspected.insert(about);
-            effects.note("suspects node {}", about);
+            effects.note("[suspects] suspects node {peer:node}", about);
             return;
         }
         REQUIRE(about == no_node);

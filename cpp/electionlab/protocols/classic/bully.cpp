@@ -42,7 +42,7 @@ View Bully::view(const State& s, const Context& ctx) {
 
 void Bully::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
-        effects.note("knows no leader, so it starts an election");
+        effects.note("[knows_no_leader] knows no leader, so it starts an election");
         hold_election(s, ctx, no_node, effects);
     } else if (ctx.initial_leader == ctx.self) {
         s.memory.leader = ctx.self;
@@ -58,31 +58,40 @@ void Bully::on_start(State& s, const Context& ctx, Effects& effects) {
 // A restarted node does not know the leader, so it starts an election. It takes over if it is the
 // highest live node.
 void Bully::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted, so it starts an election");
+    effects.note("[restarts_and_starts_election] has restarted, so it starts an election");
     hold_election(s, ctx, no_node, effects);
 }
 
 void Bully::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::leader:
-            effects.note("has not heard from leader {} in time, so it starts an election",
-                         s.memory.leader);
+            effects.note(
+                "[leader_times_out] has not heard from leader {leader:node} in time, so it starts "
+                "an election",
+                s.memory.leader);
             return hold_election(s, ctx, s.memory.leader, effects);
         case Timer::answer:
             if (s.memory.phase == Phase::awaits_followers) {
-                effects.note("has too few followers, so it starts another election");
+                effects.note(
+                    "[too_few_followers] has too few followers, so it starts another election");
                 return hold_election(s, ctx, no_node, effects);
             }
             effects.note(ctx.options.minimum_nodes > 1
-                             ? "gets no answer from a higher node, so it announces itself"
-                             : "gets no answer from a higher node, so it becomes leader");
+                             ? Note("[announces_without_answer] gets no answer from a higher node, "
+                                    "so it announces itself")
+                             : Note("[leads_without_answer] gets no answer from a higher node, so "
+                                    "it becomes leader"));
             return announce(s, ctx, effects);
         case Timer::coordinator:
-            effects.note("got an OK but no COORDINATOR, so it starts a new election");
+            effects.note(
+                "[coordinator_message_times_out] got an OK but no COORDINATOR, so it starts a new "
+                "election");
             return hold_election(s, ctx, s.memory.missed, effects);
         case Timer::heartbeat:
             if (!has_enough_followers(s, ctx)) {
-                effects.note("has too few followers, so it steps down and starts an election");
+                effects.note(
+                    "[steps_down_too_few_followers] has too few followers, so it steps down and "
+                    "starts an election");
                 return hold_election(s, ctx, no_node, effects);
             }
             s.memory.followers.clear();
@@ -100,21 +109,29 @@ void Bully::on_message(State& s, const Context& ctx, NodeId from, const Message&
 void Bully::on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects) {
     effects.send(from, Ok{});
     if (ctx.options.mutations.has(BullyMutation::no_dedupe)) {
-        effects.note("answers node {} and starts an election", from);
+        effects.note(
+            "[answers_and_starts_election] answers node {sender:node} and starts an election",
+            from);
         hold_election(s, ctx, m.missed, effects);
     } else if (s.memory.phase != Phase::idle) {
-        effects.note("answers node {} and continues its own election", from);
+        effects.note(
+            "[answers_during_election] answers node {sender:node} and continues its own election",
+            from);
     } else if (s.memory.leader == ctx.self) {
-        effects.note("answers node {} and tells it who leads", from);
+        effects.note("[answers_with_leader] answers node {sender:node} and tells it who leads",
+                     from);
         effects.send(from, Coordinator{});
     } else if (m.missed == s.memory.leader && s.memory.missed != s.memory.leader) {
         effects.note(
-            "answers node {} and starts its own election, because it follows the same missing "
-            "leader",
+            "[answers_and_misses_leader] answers node {sender:node} and starts its own election, "
+            "because it follows the same missing leader",
             from);
         hold_election(s, ctx, m.missed, effects);
     } else {
-        effects.note("answers node {} but keeps following leader {}", from, s.memory.leader);
+        effects.note(
+            "[answers_and_keeps_leader] answers node {sender:node} but keeps following leader "
+            "{leader:node}",
+            from, s.memory.leader);
     }
 }
 
@@ -124,10 +141,16 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Ok&, Effects& ef
     }
     effects.cancel_timer(Timer::answer);
     if (ctx.options.mutations.has(BullyMutation::asks_lower_nodes)) {
-        effects.note("gets an answer from the lower node {}, so it becomes leader", from);
+        effects.note(
+            "[leads_after_lower_answer] gets an answer from the lower node {sender:node}, so it "
+            "becomes leader",
+            from);
         return announce(s, ctx, effects);
     }
-    effects.note("hears that the higher node {} is alive, so it will not lead", from);
+    effects.note(
+        "[higher_node_answers] hears that the higher node {sender:node} is alive, so it will not "
+        "lead",
+        from);
     s.memory.phase = Phase::awaits_coordinator;
     if (!ctx.options.mutations.has(BullyMutation::no_second_timeout)) {
         effects.set_timer(Timer::coordinator, TimerSpec::fixed(ctx.options.coordinator_timeout));
@@ -136,15 +159,20 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Ok&, Effects& ef
 
 void Bully::on(State& s, const Context& ctx, NodeId from, const Coordinator&, Effects& effects) {
     if (from < ctx.self) {
-        effects.note("is higher than node {}, so it does not follow that node", from);
+        effects.note(
+            "[rejects_lower_leader] is higher than node {sender:node}, so it does not follow that "
+            "node",
+            from);
         return;
     }
     if (keeps_current_leader(s, ctx, from)) {
-        effects.note("still hears from leader {}, so it does not follow node {}", s.memory.leader,
-                     from);
+        effects.note(
+            "[keeps_live_leader] still hears from leader {leader:node}, so it does not follow node "
+            "{sender:node}",
+            s.memory.leader, from);
         return;
     }
-    effects.note("accepts node {} as its leader", from);
+    effects.note("[accepts_leader] accepts node {leader:node} as its leader", from);
     follow(s, ctx, from, effects);
     if (ctx.options.minimum_nodes > 1) {
         effects.send(from, Join{});
@@ -154,7 +182,10 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Coordinator&, Ef
 void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effects& effects) {
     if (from < ctx.self) {
         if (view(s, ctx).leads()) {
-            effects.note("corrects the lower node {}, which believes that it leads", from);
+            effects.note(
+                "[corrects_lower_leader] corrects the lower node {sender:node}, which believes "
+                "that it leads",
+                from);
             effects.send(from, Coordinator{});
         }
         return;  // only a leader corrects a lower node; the others rely on their timeouts
@@ -184,7 +215,7 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& 
     }
     followers.insert(place, from);
     if (s.memory.phase == Phase::awaits_followers && has_enough_followers(s, ctx)) {
-        effects.note("has enough followers, so it becomes leader");
+        effects.note("[has_enough_followers] has enough followers, so it becomes leader");
         effects.cancel_timer(Timer::answer);
         become_leader(s, ctx, effects);
     }
@@ -215,9 +246,10 @@ void Bully::hold_election(State& s, const Context& ctx, NodeId missed, Effects& 
     s.memory.leader = no_node;
     s.memory.missed = missed;
     if (ctx.self == ctx.members) {
-        effects.note(ctx.options.minimum_nodes > 1
-                         ? "has no higher node to ask, so it announces itself"
-                         : "has no higher node to ask, so it becomes leader");
+        effects.note(
+            ctx.options.minimum_nodes > 1
+                ? Note("[announces_as_highest] has no higher node to ask, so it announces itself")
+                : Note("[leads_as_highest] has no higher node to ask, so it becomes leader"));
         return announce(s, ctx, effects);
     }
     s.memory.phase = Phase::awaits_answer;

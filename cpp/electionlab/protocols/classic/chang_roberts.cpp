@@ -32,7 +32,7 @@ void ChangRoberts::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.takes_part = true;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
-        effects.note("starts an election by sending its id");
+        effects.note("[starts_with_id] starts an election by sending its id");
         send_own_id(s, ctx, effects);
     }
 }
@@ -40,7 +40,7 @@ void ChangRoberts::on_start(State& s, const Context& ctx, Effects& effects) {
 // The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void ChangRoberts::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
-    effects.note("has restarted with no state, so it sends its id");
+    effects.note("[restarts_with_id] has restarted with no state, so it sends its id");
     send_own_id(s, ctx, effects);
 }
 
@@ -51,26 +51,34 @@ void ChangRoberts::on_message(State& s, const Context& ctx, NodeId, const Messag
 
 void ChangRoberts::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (m.id > ctx.self) {
-        effects.note("forwards id {}, which is greater than its own", m.id);
+        effects.note("[forwards_greater_id] forwards id {id:node}, which is greater than its own",
+                     m.id);
         s.memory.takes_part = true;
         effects.send(s.memory.successor, m);
     } else if (m.id < ctx.self && !s.memory.takes_part) {
-        effects.note("joins the election and sends its own id instead of {}", m.id);
+        effects.note("[replaces_id] joins the election and sends its own id instead of {id:node}",
+                     m.id);
         send_own_id(s, ctx, effects);
     } else if (m.id < ctx.self) {
-        effects.note("discards id {}, which is smaller than its own", m.id);
+        effects.note("[discards_smaller_id] discards id {id:node}, which is smaller than its own",
+                     m.id);
     } else if (s.memory.leader == no_node) {
-        effects.note("gets its own id back, so it is the greatest and becomes leader");
+        effects.note(
+            "[leads_as_greatest] gets its own id back, so it is the greatest and becomes leader");
         win(s, ctx, effects);
     }
 }
 
 void ChangRoberts::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
     if (m.leader == ctx.self) {
-        effects.note("gets its announcement back, so every node knows the leader");
+        effects.note(
+            "[announcement_returns] gets its announcement back, so every node knows the leader");
         return;
     }
-    effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
+    effects.note(
+        "[forwards_announcement] accepts node {leader:node} as its leader and forwards the "
+        "announcement",
+        m.leader);
     s.memory.leader = m.leader;
     effects.send(s.memory.successor, m);
 }

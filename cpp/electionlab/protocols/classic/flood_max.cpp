@@ -201,7 +201,7 @@ void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {
 // The book does not cover crashes. A restarted node has lost its state, so it starts again from
 // round 1.
 void FloodMax::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted with no state");
+    effects.note("[restarts_without_state] has restarted with no state");
     begin(s, ctx, effects);
 }
 
@@ -209,13 +209,14 @@ void FloodMax::on_message(State& s, const Context& ctx, NodeId from, const Messa
                           Effects& effects) {
     const auto& m = std::get<Greatest>(message);
     if (s.memory.leader != no_node) {
-        effects.note("has already decided, so it ignores id {}", m.id);
+        effects.note("[already_decided] has already decided, so it ignores id {id:node}", m.id);
         return;
     }
     const bool ahead = m.round > s.memory.round;
-    effects.note(
-        ahead ? "hears id {} from node {}, which is a round ahead" : "hears id {} from node {}",
-        m.id, from);
+    effects.note(ahead ? Note("[hears_id_from_next_round] hears id {id:node} from node "
+                              "{sender:node}, which is a round ahead",
+                              m.id, from)
+                       : Note("[hears_id] hears id {id:node} from node {sender:node}", m.id, from));
     Inbox& inbox = ahead ? s.memory.next : s.memory.now;
     ++inbox.messages;
     inbox.greatest = std::max(inbox.greatest, m.id);
@@ -239,11 +240,15 @@ void FloodMax::next_round(State& s, const Context& ctx, bool learned, Effects& e
     ++s.memory.round;
     if (s.memory.round > s.memory.rounds) {
         s.memory.leader = s.memory.greatest;
-        effects.note("has finished all rounds and decides that node {} leads", s.memory.leader);
+        effects.note(
+            "[decides_after_last_round] has finished all rounds and decides that node "
+            "{leader:node} leads",
+            s.memory.leader);
         return;
     }
     if (learned || ctx.options.variant == FloodVariant::plain) {
-        effects.note("starts round {} by sending id {}", s.memory.round, s.memory.greatest);
+        effects.note("[starts_round] starts round {round} by sending id {id:node}", s.memory.round,
+                     s.memory.greatest);
         for (const NodeId neighbour : s.memory.neighbours) {
             effects.send(neighbour, Greatest{s.memory.round, s.memory.greatest});
         }

@@ -27,7 +27,7 @@ void Franklin::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.part = RingPart::passive;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
-        effects.note("starts an election by sending its id both ways");
+        effects.note("[starts_both_ways] starts an election by sending its id both ways");
         next_round(s, ctx, effects);
     }
 }
@@ -35,7 +35,7 @@ void Franklin::on_start(State& s, const Context& ctx, Effects& effects) {
 // The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void Franklin::on_restart(State& s, const Context& ctx, Effects& effects) {
     find_neighbours(s, ctx);
-    effects.note("has restarted with no state, so it sends its id both ways");
+    effects.note("[restarts_both_ways] has restarted with no state, so it sends its id both ways");
     next_round(s, ctx, effects);
 }
 
@@ -46,11 +46,12 @@ void Franklin::on_message(State& s, const Context& ctx, NodeId, const Message& m
 
 void Franklin::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (s.memory.part == RingPart::asleep) {
-        effects.note("joins the election and first sends its own id both ways");
+        effects.note("[joins_both_ways] joins the election and first sends its own id both ways");
         next_round(s, ctx, effects);
     }
     if (s.memory.leader == ctx.self) {
-        effects.note("is already the leader, so it discards id {}", m.id);
+        effects.note("[leader_discards_id] is already the leader, so it discards id {id:node}",
+                     m.id);
     } else if (s.memory.part == RingPart::passive) {
         forward(s, m, effects);
     } else if (m.id == ctx.self) {
@@ -64,10 +65,14 @@ void Franklin::on(State& s, const Context& ctx, const Election& m, Effects& effe
 
 void Franklin::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
     if (m.leader == ctx.self) {
-        effects.note("gets its announcement back, so every node knows the leader");
+        effects.note(
+            "[announcement_returns] gets its announcement back, so every node knows the leader");
         return;
     }
-    effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
+    effects.note(
+        "[forwards_announcement] accepts node {leader:node} as its leader and forwards the "
+        "announcement",
+        m.leader);
     s.memory.part = RingPart::passive;
     s.memory.leader = m.leader;
     effects.send(s.memory.successor, m);
@@ -97,12 +102,16 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
         return;
     }
     if (std::max(before.front(), after.front()) > ctx.self) {
-        effects.note("gives up because one of its neighbours {} and {} is greater", before.front(),
-                     after.front());
+        effects.note(
+            "[loses_to_neighbour] gives up because one of its neighbours {before:node} and "
+            "{after:node} is greater",
+            before.front(), after.front());
         return become_passive(s, effects);
     }
-    effects.note("is greater than its neighbours {} and {}, so it stays active", before.front(),
-                 after.front());
+    effects.note(
+        "[stays_active] is greater than its neighbours {before:node} and {after:node}, so it stays "
+        "active",
+        before.front(), after.front());
     before = IdList(before.ids().subspan(1));
     after = IdList(after.ids().subspan(1));
     next_round(s, ctx, effects);
@@ -122,13 +131,14 @@ void Franklin::become_passive(State& s, Effects& effects) {
 }
 
 void Franklin::forward(const State& s, const Election& m, Effects& effects) {
-    effects.note("forwards id {}", m.id);
+    effects.note("[forwards_id] forwards id {id:node}", m.id);
     effects.send(m.clockwise ? s.memory.successor : s.memory.predecessor, m);
 }
 
 void Franklin::win(State& s, const Context& ctx, Effects& effects) {
     effects.note(
-        "gets its own id back in round {}, so it is the last active node and becomes leader",
+        "[leads_as_last_active] gets its own id back in round {round}, so it is the last active "
+        "node and becomes leader",
         s.memory.round);
     s.memory.part = RingPart::won;
     s.memory.leader = ctx.self;

@@ -90,7 +90,7 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const AreYouNor
 
 // Halt stops the node's current activity, whether that is a task or its own election.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, Effects& effects) {
-    effects.note("is halted by node {}", from);
+    effects.note("[is_halted] is halted by node {sender:node}", from);
     stop_loop(s, effects);
     s.memory.status = Status::election;
     s.memory.halted_by = from;
@@ -102,7 +102,8 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, 
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const NewCoordinator& m,
                       Effects& effects) {
     if (s.memory.halted_by == from && s.memory.status == Status::election) {
-        effects.note("accepts node {} as its coordinator", from);
+        effects.note("[accepts_coordinator] accepts node {coordinator:node} as its coordinator",
+                     from);
         stop_loop(s, effects);
         s.memory.coordinator = from;
         s.memory.status = Status::reorganization;
@@ -113,7 +114,7 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const NewCoordi
 
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Ready& m, Effects& effects) {
     if (s.memory.coordinator == from && s.memory.status == Status::reorganization) {
-        effects.note("gets its task from node {}", from);
+        effects.note("[gets_task] gets its task from node {coordinator:node}", from);
         stop_loop(s, effects);
         s.memory.task = m.task;
         s.memory.status = Status::normal;
@@ -132,7 +133,7 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Answer& m
 // --- procedures that a node runs itself ---
 
 void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
-    effects.note("recovers and starts an election");
+    effects.note("[recovers] recovers and starts an election");
     s.memory.status = Status::election;
     s.memory.halted_by = no_node;
     election(s, ctx, effects);
@@ -147,15 +148,21 @@ void GarciaMolina::check(State& s, const Context& ctx, Effects& effects) {
 // Procedure Timeout. It runs when a node has had no call from its coordinator for too long.
 void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status == Status::election) {
-        effects.note("has waited too long for the election to end, so it starts a new one");
+        effects.note(
+            "[election_times_out] has waited too long for the election to end, so it starts a new "
+            "one");
         return election(s, ctx, effects);
     }
     if (s.memory.coordinator == ctx.self) {
-        effects.note("starts a new election because the higher node it deferred to is silent");
+        effects.note(
+            "[higher_node_times_out] starts a new election because the higher node it deferred to "
+            "is silent");
         return election(s, ctx, effects);
     }
-    effects.note("has not heard from coordinator {}, so it asks whether that node is alive",
-                 s.memory.coordinator);
+    effects.note(
+        "[checks_coordinator] has not heard from coordinator {coordinator:node}, so it asks "
+        "whether that node is alive",
+        s.memory.coordinator);
     start_loop(s, ctx, Loop::probe, effects);
 }
 
@@ -234,15 +241,18 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
 void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::ask:
-            effects.note("hears that the higher node {} is alive, so it defers to that node",
-                         s.memory.callee);
+            effects.note(
+                "[defers_to_higher_node] hears that the higher node {peer:node} is alive, so it "
+                "defers to that node",
+                s.memory.callee);
             stop_loop(s, effects);
             return set_idle_timer(s, ctx, effects);
         case Loop::probe:
             // A lower coordinator cannot have won an election, so it was the initial leader.
             if (s.memory.coordinator < ctx.self) {
                 effects.note(
-                    "is higher than coordinator {}, which was silent, so it starts an election",
+                    "[challenges_coordinator] is higher than coordinator {coordinator:node}, which "
+                    "was silent, so it starts an election",
                     s.memory.coordinator);
                 return election(s, ctx, effects);
             }
@@ -250,8 +260,10 @@ void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effe
             return set_idle_timer(s, ctx, effects);
         case Loop::check:
             if (!yes) {
-                effects.note("finds that node {} is not in state Normal, so it starts an election",
-                             s.memory.callee);
+                effects.note(
+                    "[finds_node_not_normal] finds that node {peer:node} is not in state Normal, "
+                    "so it starts an election",
+                    s.memory.callee);
                 return election(s, ctx, effects);
             }
             break;
@@ -269,7 +281,9 @@ void GarciaMolina::on_call_timeout(State& s, const Context& ctx, Effects& effect
         case Loop::probe:
         case Loop::announce:
         case Loop::ready:
-            effects.note("gets no answer from node {}, so it starts an election", s.memory.callee);
+            effects.note(
+                "[call_times_out] gets no answer from node {peer:node}, so it starts an election",
+                s.memory.callee);
             return election(s, ctx, effects);
         default:
             return call_next(s, ctx, effects);  // the callee counts as down and is skipped
@@ -279,14 +293,15 @@ void GarciaMolina::on_call_timeout(State& s, const Context& ctx, Effects& effect
 void GarciaMolina::finish_loop(State& s, const Context& ctx, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::ask:
-            effects.note("is the highest live node, so it halts all lower nodes");
+            effects.note(
+                "[halts_lower_nodes] is the highest live node, so it halts all lower nodes");
             s.memory.status = Status::election;
             s.memory.halted_by = ctx.self;
             s.memory.up = {};
             return start_loop(s, ctx, Loop::halt, effects);
         // All lower nodes are halted, so this node is now elected (the paper's "election point").
         case Loop::halt:
-            effects.note("is elected by {} nodes and reorganises them",
+            effects.note("[reorganises] is elected by {count} nodes and reorganises them",
                          static_cast<std::int64_t>(s.memory.up.size()) + 1);
             s.memory.coordinator = ctx.self;
             s.memory.status = Status::reorganization;
@@ -295,7 +310,7 @@ void GarciaMolina::finish_loop(State& s, const Context& ctx, Effects& effects) {
         case Loop::announce:
             return start_loop(s, ctx, Loop::ready, effects);
         case Loop::ready:
-            effects.note("coordinates the task");
+            effects.note("[coordinates_task] coordinates the task");
             s.memory.status = Status::normal;
             break;
         default:

@@ -23,7 +23,7 @@ void HirschbergSinclair::on_start(State& s, const Context& ctx, Effects& effects
         s.memory.part = RingPart::passive;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
-        effects.note("starts an election by probing its neighbours");
+        effects.note("[starts_probing] starts an election by probing its neighbours");
         send_probes(s, ctx, 1, effects);
     }
 }
@@ -31,7 +31,7 @@ void HirschbergSinclair::on_start(State& s, const Context& ctx, Effects& effects
 // The paper does not cover crashes. A restarted node has lost its state, so it probes again.
 void HirschbergSinclair::on_restart(State& s, const Context& ctx, Effects& effects) {
     find_neighbours(s, ctx);
-    effects.note("has restarted with no state, so it probes its neighbours");
+    effects.note("[restarts_probing] has restarted with no state, so it probes its neighbours");
     send_probes(s, ctx, 1, effects);
 }
 
@@ -42,11 +42,12 @@ void HirschbergSinclair::on_message(State& s, const Context& ctx, NodeId, const 
 
 void HirschbergSinclair::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (s.memory.part == RingPart::asleep) {
-        effects.note("joins the election and first probes its neighbours");
+        effects.note("[joins_probing] joins the election and first probes its neighbours");
         send_probes(s, ctx, 1, effects);
     }
     if (m.id < ctx.self) {
-        effects.note("refuses id {}, which is smaller than its own", m.id);
+        effects.note("[refuses_smaller_id] refuses id {id:node}, which is smaller than its own",
+                     m.id);
         effects.send(next(s, !m.clockwise), Reply{m.id, false, !m.clockwise});
     } else if (m.id == ctx.self) {
         // Both probes circle the ring, and only the first to return makes the node leader.
@@ -56,11 +57,14 @@ void HirschbergSinclair::on(State& s, const Context& ctx, const Election& m, Eff
     } else {
         s.memory.part = RingPart::passive;
         if (m.hops < m.reach) {
-            effects.note("forwards id {}, which is greater than its own", m.id);
+            effects.note(
+                "[forwards_greater_id] forwards id {id:node}, which is greater than its own", m.id);
             effects.send(next(s, m.clockwise), Election{m.id, m.hops + 1, m.reach, m.clockwise});
         } else {
             effects.note(
-                "approves id {}, which is greater than its own and was not stopped earlier", m.id);
+                "[approves_id] approves id {id:node}, which is greater than its own and was not "
+                "stopped earlier",
+                m.id);
             effects.send(next(s, !m.clockwise), Reply{m.id, true, !m.clockwise});
         }
     }
@@ -68,33 +72,41 @@ void HirschbergSinclair::on(State& s, const Context& ctx, const Election& m, Eff
 
 void HirschbergSinclair::on(State& s, const Context& ctx, const Reply& m, Effects& effects) {
     if (m.id != ctx.self) {
-        effects.note("forwards a reply to node {}", m.id);
+        effects.note("[forwards_reply] forwards a reply to node {receiver:node}", m.id);
         effects.send(next(s, m.clockwise), m);
         return;
     }
     if (s.memory.part != RingPart::active) {
-        effects.note("has already lost");
+        effects.note("[already_lost] has already lost");
         return;
     }
     if (!m.ok) {
-        effects.note("gives up because a node within distance {} is greater", s.memory.reach);
+        effects.note(
+            "[loses_within_distance] gives up because a node within distance {distance} is greater",
+            s.memory.reach);
         s.memory.part = RingPart::passive;
         return;
     }
     (m.clockwise ? s.memory.ok_before : s.memory.ok_after) = true;
     if (s.memory.ok_before && s.memory.ok_after) {
-        effects.note("finds no greater node within distance {}, so it probes twice as far",
-                     s.memory.reach);
+        effects.note(
+            "[doubles_distance] finds no greater node within distance {distance}, so it probes "
+            "twice as far",
+            s.memory.reach);
         send_probes(s, ctx, 2 * s.memory.reach, effects);
     }
 }
 
 void HirschbergSinclair::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
     if (m.leader == ctx.self) {
-        effects.note("gets its announcement back, so every node knows the leader");
+        effects.note(
+            "[announcement_returns] gets its announcement back, so every node knows the leader");
         return;
     }
-    effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
+    effects.note(
+        "[forwards_announcement] accepts node {leader:node} as its leader and forwards the "
+        "announcement",
+        m.leader);
     s.memory.part = RingPart::passive;
     s.memory.leader = m.leader;
     effects.send(s.memory.successor, m);
@@ -118,8 +130,10 @@ void HirschbergSinclair::send_probes(State& s, const Context& ctx, std::int64_t 
 }
 
 void HirschbergSinclair::win(State& s, const Context& ctx, Effects& effects) {
-    effects.note("gets its own probe back (reach {}), so it is the greatest and becomes leader",
-                 s.memory.reach);
+    effects.note(
+        "[probe_returns] gets its own probe back (reach {distance}), so it is the greatest and "
+        "becomes leader",
+        s.memory.reach);
     s.memory.part = RingPart::won;
     s.memory.leader = ctx.self;
     if (s.memory.successor != ctx.self) {

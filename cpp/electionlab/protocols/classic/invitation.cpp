@@ -130,15 +130,17 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const AreYouThere
 // to its members.
 void Invitation::on(State& s, const Context& ctx, NodeId from, const Invite& m, Effects& effects) {
     if (s.memory.status == Status::normal && m.group == s.memory.group) {
-        effects.note("is already in this group");
+        effects.note("[already_in_group] is already in this group");
         return;
     }
     if (s.memory.status != Status::normal || m.group.coordinator == ctx.self) {
-        effects.note("cannot accept the invitation from node {} now", from);
+        effects.note(
+            "[declines_invitation] cannot accept the invitation from node {sender:node} now", from);
         return;
     }
-    effects.note("accepts the invitation to group {} of node {}", m.group.counter,
-                 m.group.coordinator);
+    effects.note(
+        "[accepts_invitation] accepts the invitation to group {group} of node {coordinator:node}",
+        m.group.counter, m.group.coordinator);
     const bool coordinated = s.memory.group.coordinator == ctx.self;
     const IdList members = s.memory.up;
     stop_step(s, effects);
@@ -168,7 +170,8 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Ready& m, E
     const bool accepted = s.memory.status == Status::reorganization ||
                           (s.memory.status == Status::election && s.memory.step == Step::accept);
     if (accepted && s.memory.group == m.group) {
-        effects.note("is in group {} of node {}", m.group.counter, from);
+        effects.note("[joins_group] is in group {group} of node {coordinator:node}",
+                     m.group.counter, from);
         stop_step(s, effects);
         s.memory.task = m.task;
         s.memory.status = Status::normal;
@@ -186,7 +189,8 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Answer& m, 
         s.memory.found = s.memory.found.with(from);
     }
     if (s.memory.step == Step::probe && !m.yes) {
-        effects.note("is not a member of the group of node {}", from);
+        effects.note("[not_in_group] is not a member of the group of node {coordinator:node}",
+                     from);
         return recovery(s, ctx, effects);
     }
     if (s.memory.awaited.empty()) {
@@ -200,7 +204,7 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Answer& m, 
 void Invitation::recovery(State& s, const Context& ctx, Effects& effects) {
     stop_step(s, effects);
     new_group(s, ctx, effects);
-    effects.note("forms group {} by itself", s.memory.group.counter);
+    effects.note("[forms_own_group] forms group {group} by itself", s.memory.group.counter);
     s.memory.up = {};
     s.memory.task = IdList{ctx.self};
     s.memory.status = Status::normal;
@@ -241,7 +245,10 @@ void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (highest < ctx.self) {
         return merge(s, ctx, effects);
     }
-    effects.note("finds the higher coordinator {}, so it waits for an invitation", highest);
+    effects.note(
+        "[awaits_invitation] finds the higher coordinator {coordinator:node}, so it waits for an "
+        "invitation",
+        highest);
     const Duration wait_for = ctx.options.merge_delay * (highest - ctx.self);
     start_step(s, Step::defer, {}, std::min(wait_for, longest_duration), effects);
 }
@@ -251,7 +258,7 @@ void Invitation::merge(State& s, const Context& ctx, Effects& effects) {
     stop_step(s, effects);
     s.memory.status = Status::election;
     new_group(s, ctx, effects);
-    effects.note("merges {} other groups with its own into group {}",
+    effects.note("[merges_groups] merges {count} other groups with its own into group {group}",
                  static_cast<std::int64_t>(coordinators.size()), s.memory.group.counter);
     s.memory.up = {};
     for (const NodeId node : coordinators) {
@@ -279,11 +286,14 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
 // node that accepted too late gets no Ready, although its coordinator may count it as a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
-        effects.note("times out waiting for READY from node {}", s.memory.group.coordinator);
+        effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",
+                     s.memory.group.coordinator);
         return recovery(s, ctx, effects);
     }
-    effects.note("has not heard from coordinator {}, so it asks whether that node is alive",
-                 s.memory.group.coordinator);
+    effects.note(
+        "[checks_coordinator] has not heard from coordinator {coordinator:node}, so it asks "
+        "whether that node is alive",
+        s.memory.group.coordinator);
     start_step(s, Step::probe, IdList{s.memory.group.coordinator}, ctx.options.answer_timeout,
                effects);
     effects.send(s.memory.group.coordinator, AreYouThere{s.memory.call, s.memory.group});
@@ -303,23 +313,26 @@ void Invitation::finish_step(State& s, const Context& ctx, Effects& effects) {
             return send_ready(s, ctx, effects);
         case Step::ready:
             if (!complete) {
-                effects.note("lost a member before the group was ready");
+                effects.note("[loses_member] lost a member before the group was ready");
                 return recovery(s, ctx, effects);
             }
-            effects.note("coordinates group {} of {} nodes", s.memory.group.counter,
-                         static_cast<std::int64_t>(s.memory.task.size()));
+            effects.note("[coordinates_group] coordinates group {group} of {count} nodes",
+                         s.memory.group.counter, static_cast<std::int64_t>(s.memory.task.size()));
             s.memory.status = Status::normal;
             break;
         case Step::accept:
             if (!complete) {
-                effects.note("gets no answer to its acceptance");
+                effects.note("[acceptance_times_out] gets no answer to its acceptance");
                 return recovery(s, ctx, effects);
             }
             s.memory.status = Status::reorganization;
             break;
         case Step::probe:
             if (!complete) {
-                effects.note("gets no answer from its coordinator {}", s.memory.group.coordinator);
+                effects.note(
+                    "[coordinator_times_out] gets no answer from its coordinator "
+                    "{coordinator:node}",
+                    s.memory.group.coordinator);
                 return recovery(s, ctx, effects);
             }
             break;

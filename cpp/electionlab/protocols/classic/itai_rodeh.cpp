@@ -79,7 +79,7 @@ void ItaiRodeh::on_start(State& s, const Context& ctx, Effects& effects) {
 // round 1.
 void ItaiRodeh::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
-    effects.note("has restarted with no state");
+    effects.note("[restarts_without_state] has restarted with no state");
     next_round(s, ctx, effects);
 }
 
@@ -90,46 +90,61 @@ void ItaiRodeh::on_message(State& s, const Context& ctx, NodeId, const Message& 
 
 void ItaiRodeh::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (s.memory.part == RingPart::asleep) {
-        effects.note("joins the election before it handles the message");
+        effects.note("[joins_on_message] joins the election before it handles the message");
         next_round(s, ctx, effects);
     }
     if (s.memory.leader_hops == 0) {
-        effects.note("is already the leader, so it discards id {}", m.id);
+        effects.note("[leader_discards_drawn_id] is already the leader, so it discards id {id}",
+                     m.id);
         return;
     }
     Election onward{m.round, m.id, m.hops + 1, m.unique};
     if (s.memory.part == RingPart::passive) {
-        effects.note("forwards id {} of round {}", m.id, m.round);
+        effects.note("[forwards_drawn_id] forwards id {id} of round {round}", m.id, m.round);
         effects.send(s.memory.successor, onward);
         return;
     }
     const auto theirs = std::tie(m.round, m.id);
     const auto own = std::tie(s.memory.round, s.memory.id);
     if (theirs > own) {
-        effects.note("forwards id {} of round {}, which is greater than its own", m.id, m.round);
+        effects.note(
+            "[forwards_greater_drawn_id] forwards id {id} of round {round}, which is greater than "
+            "its own",
+            m.id, m.round);
         s.memory.part = RingPart::passive;
         effects.send(s.memory.successor, onward);
     } else if (theirs < own) {
-        effects.note("discards id {} of round {}, which is smaller than its own", m.id, m.round);
+        effects.note(
+            "[discards_smaller_drawn_id] discards id {id} of round {round}, which is smaller than "
+            "its own",
+            m.id, m.round);
     } else if (m.hops != ctx.options.known_size(ctx.members)) {
-        effects.note("also drew id {} in round {}, so it marks the id as not unique", m.id,
-                     m.round);
+        effects.note(
+            "[marks_id_not_unique] also drew id {id} in round {round}, so it marks the id as not "
+            "unique",
+            m.id, m.round);
         onward.unique = false;
         effects.send(s.memory.successor, onward);
     } else if (m.unique) {
         win(s, ctx, effects);
     } else {
-        effects.note("gets its id {} back, but another node drew the same id", m.id);
+        effects.note(
+            "[id_returns_not_unique] gets its id {id} back, but another node drew the same id",
+            m.id);
         next_round(s, ctx, effects);
     }
 }
 
 void ItaiRodeh::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
     if (m.hops == ctx.options.known_size(ctx.members)) {
-        effects.note("gets its announcement back, so every node knows the leader");
+        effects.note(
+            "[announcement_returns] gets its announcement back, so every node knows the leader");
         return;
     }
-    effects.note("learns that the leader is {} hops back and forwards the announcement", m.hops);
+    effects.note(
+        "[learns_leader_distance] learns that the leader is {hops} hops back and forwards the "
+        "announcement",
+        m.hops);
     s.memory.part = RingPart::passive;
     s.memory.leader_hops = m.hops;
     effects.send(s.memory.successor, Elected{m.hops + 1});
@@ -141,7 +156,7 @@ void ItaiRodeh::next_round(State& s, const Context& ctx, Effects& effects) {
     s.memory.id =
         uniform_integer(ctx.random.word(s.memory.drawn), 1, ctx.options.greatest_id(ctx.members));
     ++s.memory.drawn;
-    effects.note("draws id {} in round {}", s.memory.id, s.memory.round);
+    effects.note("[draws_id] draws id {id} in round {round}", s.memory.id, s.memory.round);
     if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         return win(s, ctx, effects);
     }
@@ -149,8 +164,10 @@ void ItaiRodeh::next_round(State& s, const Context& ctx, Effects& effects) {
 }
 
 void ItaiRodeh::win(State& s, const Context& ctx, Effects& effects) {
-    effects.note("gets its id {} back and becomes leader, because no other node drew that id",
-                 s.memory.id);
+    effects.note(
+        "[id_returns_unique] gets its id {id} back and becomes leader, because no other node drew "
+        "that id",
+        s.memory.id);
     s.memory.part = RingPart::won;
     s.memory.leader_hops = 0;
     if (s.memory.successor != ctx.self) {

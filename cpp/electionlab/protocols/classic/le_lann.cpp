@@ -30,7 +30,7 @@ void LeLann::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.began = true;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
-        effects.note("starts an election by sending its id around the ring");
+        effects.note("[starts_around_ring] starts an election by sending its id around the ring");
         send_own_id(s, ctx, effects);
     }
 }
@@ -38,7 +38,8 @@ void LeLann::on_start(State& s, const Context& ctx, Effects& effects) {
 // The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void LeLann::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
-    effects.note("has restarted with no state, so it sends its id around the ring");
+    effects.note(
+        "[restarts_around_ring] has restarted with no state, so it sends its id around the ring");
     send_own_id(s, ctx, effects);
 }
 
@@ -46,14 +47,15 @@ void LeLann::on_message(State& s, const Context& ctx, NodeId, const Message& mes
                         Effects& effects) {
     const NodeId id = std::get<Election>(message).id;
     if (!s.memory.began) {
-        effects.note("joins the election and first sends its own id around the ring");
+        effects.note(
+            "[joins_around_ring] joins the election and first sends its own id around the ring");
         send_own_id(s, ctx, effects);
     }
     if (id == ctx.self) {
-        effects.note("gets its own id back and has now seen {} of {} ids",
+        effects.note("[counts_ids] gets its own id back and has now seen {seen} of {members} ids",
                      static_cast<std::int64_t>(s.memory.collected.size()) + 1, ctx.members);
     } else {
-        effects.note("forwards id {}", id);
+        effects.note("[forwards_id] forwards id {id:node}", id);
         effects.send(s.memory.successor, Election{id});
     }
     collect(s, ctx, id, effects);
@@ -74,7 +76,9 @@ void LeLann::collect(State& s, const Context& ctx, NodeId id, Effects& effects) 
     s.memory.collected = s.memory.collected.with(id);
     if (s.memory.collected.size() == ctx.members) {
         s.memory.leader = *std::ranges::max_element(s.memory.collected);
-        effects.note("has seen all ids and decides that node {} leads", s.memory.leader);
+        effects.note(
+            "[decides_after_all_ids] has seen all ids and decides that node {leader:node} leads",
+            s.memory.leader);
     }
 }
 

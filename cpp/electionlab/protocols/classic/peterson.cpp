@@ -27,7 +27,7 @@ void Peterson::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.part = RingPart::passive;
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
-        effects.note("starts an election by sending its id");
+        effects.note("[starts_with_id] starts an election by sending its id");
         begin(s, ctx, effects);
     }
 }
@@ -35,7 +35,7 @@ void Peterson::on_start(State& s, const Context& ctx, Effects& effects) {
 // The papers do not cover crashes. A restarted node has lost its state, so it sends its id again.
 void Peterson::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
-    effects.note("has restarted with no state, so it sends its id");
+    effects.note("[restarts_with_id] has restarted with no state, so it sends its id");
     begin(s, ctx, effects);
 }
 
@@ -46,23 +46,27 @@ void Peterson::on_message(State& s, const Context& ctx, NodeId, const Message& m
 
 void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (s.memory.part == RingPart::asleep) {
-        effects.note("joins the election and first sends its own id");
+        effects.note("[joins_with_id] joins the election and first sends its own id");
         begin(s, ctx, effects);
     }
     // Only in Peterson's basic algorithm has an id won when it returns to its owner. In the other
     // variants, a losing id may travel one active node past the holder of the greatest id.
     const bool returned_id_wins = ctx.options.variant == PetersonVariant::peterson;
     if (s.memory.leader == ctx.self) {
-        effects.note("is already the leader, so it discards id {}", m.id);
+        effects.note("[leader_discards_id] is already the leader, so it discards id {id:node}",
+                     m.id);
     } else if (returned_id_wins && m.id == ctx.self) {
-        effects.note("gets its own id back, so it becomes leader");
+        effects.note("[own_id_returns] gets its own id back, so it becomes leader");
         announce(s, ctx, ctx.self, effects);
     } else if (s.memory.part == RingPart::passive) {
-        effects.note("forwards id {}", m.id);
+        effects.note("[forwards_id] forwards id {id:node}", m.id);
         effects.send(s.memory.successor, m);
     } else if (!returned_id_wins && m.id == s.memory.temporary_id &&
                s.memory.neighbour_id == no_node) {
-        effects.note("gets id {} back, so no other node is active and node {} leads", m.id, m.id);
+        effects.note(
+            "[carried_id_returns] gets id {id:node} back, so no other node is active and node "
+            "{leader:node} leads",
+            m.id, m.id);
         announce(s, ctx, m.id, effects);
     } else if (ctx.options.variant == PetersonVariant::peterson_improved) {
         on_single_message(s, m.id, effects);
@@ -75,17 +79,18 @@ void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effe
 
 void Peterson::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
     if (s.memory.announced) {
-        effects.note(m.leader == s.memory.leader
-                         ? "gets its announcement back, so every node knows the leader"
-                         : "hears that node {} leads, too",
-                     m.leader);
+        effects.note(
+            m.leader == s.memory.leader
+                ? Note("[announcement_returns] gets its announcement back, so every node knows the "
+                       "leader")
+                : Note("[hears_second_leader] hears that node {leader:node} leads, too", m.leader));
         return;
     }
-    effects.note(
-        m.leader == ctx.self
-            ? "hears that its id has won, so it becomes leader and forwards the announcement"
-            : "accepts node {} as its leader and forwards the announcement",
-        m.leader);
+    effects.note(m.leader == ctx.self ? Note("[own_id_wins] hears that its id has won, so it "
+                                             "becomes leader and forwards the announcement")
+                                      : Note("[forwards_announcement] accepts node {leader:node} "
+                                             "as its leader and forwards the announcement",
+                                             m.leader));
     s.memory.part = m.leader == ctx.self ? RingPart::won : RingPart::passive;
     s.memory.leader = m.leader;
     effects.send(s.memory.successor, m);
@@ -104,7 +109,9 @@ void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects
     s.memory.neighbour_id = id;
     const NodeId sent_id =
         ctx.options.variant == PetersonVariant::peterson ? std::max(s.memory.temporary_id, id) : id;
-    effects.note("receives its neighbour's id {} and sends {}", id, sent_id);
+    effects.note(
+        "[receives_neighbour_id] receives its neighbour's id {received:node} and sends {sent:node}",
+        id, sent_id);
     effects.send(s.memory.successor, Election{sent_id});
 }
 
@@ -113,7 +120,9 @@ void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects
 void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     const NodeId neighbour = s.memory.neighbour_id;
     if (neighbour > s.memory.temporary_id && neighbour >= id) {
-        effects.note("takes its neighbour's id {}, which is a local maximum", neighbour);
+        effects.note(
+            "[takes_local_maximum] takes its neighbour's id {id:node}, which is a local maximum",
+            neighbour);
         next_phase(s, neighbour, effects);
     } else {
         become_passive(s, effects);
@@ -126,9 +135,12 @@ void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
 void Peterson::on_single_message(State& s, NodeId id, Effects& effects) {
     const NodeId own = s.memory.temporary_id;
     if (s.memory.phase % 2 == 1 ? own > id : id > own) {
-        effects.note(s.memory.phase % 2 == 1 ? "keeps id {}, which is greater than {}"
-                                             : "takes id {}, which is greater than {}",
-                     std::max(own, id), std::min(own, id));
+        effects.note(s.memory.phase % 2 == 1 ? Note("[keeps_greater_id] keeps id {greater:node}, "
+                                                    "which is greater than {smaller:node}",
+                                                    std::max(own, id), std::min(own, id))
+                                             : Note("[takes_greater_id] takes id {greater:node}, "
+                                                    "which is greater than {smaller:node}",
+                                                    std::max(own, id), std::min(own, id)));
         next_phase(s, std::max(own, id), effects);
     } else {
         become_passive(s, effects);
@@ -144,7 +156,7 @@ void Peterson::next_phase(State& s, NodeId id, Effects& effects) {
 }
 
 void Peterson::become_passive(State& s, Effects& effects) {
-    effects.note("gives up in phase {}", s.memory.phase);
+    effects.note("[gives_up_in_phase] gives up in phase {phase}", s.memory.phase);
     s.memory.part = RingPart::passive;
     s.memory.temporary_id = s.memory.neighbour_id = no_node;
 }

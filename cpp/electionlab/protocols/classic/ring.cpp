@@ -49,7 +49,7 @@ View Ring::view(const State& s, const Context& ctx) {
 
 void Ring::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
-        effects.note("knows no leader, so it starts an election");
+        effects.note("[knows_no_leader] knows no leader, so it starts an election");
         start_election(s, ctx, effects);
     } else if (ctx.initial_leader == ctx.self) {
         s.memory.leader = ctx.self;
@@ -60,22 +60,27 @@ void Ring::on_start(State& s, const Context& ctx, Effects& effects) {
 }
 
 void Ring::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted, so it starts an election");
+    effects.note("[restarts_and_starts_election] has restarted, so it starts an election");
     start_election(s, ctx, effects);
 }
 
 void Ring::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::leader:
-            effects.note("has not heard from leader {} in time, so it starts an election",
-                         s.memory.leader);
+            effects.note(
+                "[leader_times_out] has not heard from leader {leader:node} in time, so it starts "
+                "an election",
+                s.memory.leader);
             return start_election(s, ctx, effects);
         case Timer::ack:
-            effects.note("gets no acknowledgement from node {}, so it skips that node",
-                         s.memory.target);
+            effects.note(
+                "[skips_node] gets no acknowledgement from node {peer:node}, so it skips that node",
+                s.memory.target);
             return skip_successor(s, ctx, effects);
         case Timer::round:
-            effects.note("has waited too long for the election to end, so it starts a new one");
+            effects.note(
+                "[election_times_out] has waited too long for the election to end, so it starts a "
+                "new one");
             return start_election(s, ctx, effects);
         case Timer::heartbeat:
             effects.broadcast(Heartbeat{});
@@ -92,20 +97,24 @@ void Ring::on_message(State& s, const Context& ctx, NodeId from, const Message& 
 void Ring::on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects) {
     effects.send(from, Ack{m.number});
     if (!m.visited.contains(ctx.self)) {
-        effects.note("adds itself to the list from node {} and forwards it", m.visited.front());
+        effects.note(
+            "[joins_list] adds itself to the list from node {initiator:node} and forwards it",
+            m.visited.front());
         join_election(s, ctx, effects);
         return forward(s, ctx, no_node, m.visited.with(ctx.self), effects);
     }
     if (m.visited.front() != ctx.self && ctx.options.mutations.has(RingMutation::orphans_pass)) {
-        effects.note("has seen this list before but forwards it anyway");
+        effects.note("[forwards_list_again] has seen this list before but forwards it anyway");
         return forward(s, ctx, no_node, m.visited, effects);
     }
     if (m.visited.front() == ctx.self) {
-        effects.note("gets its list back with {} live nodes on it",
+        effects.note("[list_returns] gets its list back with {count} live nodes on it",
                      static_cast<std::int64_t>(m.visited.size()));
     } else {
-        effects.note("has seen this list before, so the initiator, node {}, must be gone",
-                     m.visited.front());
+        effects.note(
+            "[initiator_gone] has seen this list before, so the initiator, node {initiator:node}, "
+            "must be gone",
+            m.visited.front());
     }
     announce(s, ctx, m.visited, effects);
 }
@@ -113,10 +122,14 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Election& m, Effe
 void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, Effects& effects) {
     effects.send(from, Ack{m.number});
     if (m.told.contains(ctx.self)) {
-        effects.note("discards the announcement because it has forwarded it before");
+        effects.note(
+            "[discards_announcement] discards the announcement because it has forwarded it before");
         return;
     }
-    effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
+    effects.note(
+        "[forwards_announcement] accepts node {leader:node} as its leader and forwards the "
+        "announcement",
+        m.leader);
     follow(s, ctx, m.leader, effects);
     forward(s, ctx, m.leader, m.told.with(ctx.self), effects);
 }
@@ -162,9 +175,15 @@ void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects
     }
     if (ctx.options.mutations.has(RingMutation::first_on_list_leads)) {
         leader = visited.front();
-        effects.note("declares node {} the leader because it is first on the list", leader);
+        effects.note(
+            "[declares_first_leader] declares node {leader:node} the leader because it is first on "
+            "the list",
+            leader);
     } else {
-        effects.note("declares node {} the leader because it is the highest on the list", leader);
+        effects.note(
+            "[declares_highest_leader] declares node {leader:node} the leader because it is the "
+            "highest on the list",
+            leader);
     }
     follow(s, ctx, leader, effects);
     if (!ctx.options.mutations.has(RingMutation::no_coordinator_round)) {
@@ -227,7 +246,7 @@ void Ring::skip_successor(State& s, const Context& ctx, Effects& effects) {
     const bool holds_list = std::any_of(outbox.begin(), outbox.end(),
                                         [](const auto& m) { return m.leader == no_node; });
     if (holds_list) {
-        effects.note("hears from no other node, so it becomes leader");
+        effects.note("[leads_alone] hears from no other node, so it becomes leader");
         follow(s, ctx, ctx.self, effects);
     }
 }

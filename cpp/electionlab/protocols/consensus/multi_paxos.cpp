@@ -85,7 +85,8 @@ void MultiPaxos::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
     if (timer == Timer::heartbeat) {
         return send_heartbeats(s, ctx, effects);
     }
-    effects.note("has not heard from a leader in time, so it runs for election");
+    effects.note(
+        "[runs_for_election] has not heard from a leader in time, so it runs for election");
     become_candidate(s, ctx, effects);
 }
 
@@ -116,26 +117,30 @@ void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects
 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects) {
     if (m.ballot < s.disk.promised) {
-        effects.note("refuses because it has promised ballot {} to node {}", s.disk.promised.round,
-                     s.disk.promised.node);
+        effects.note(
+            "[refuses_lower_ballot] refuses because it has promised ballot {ballot} to node "
+            "{proposer:node}",
+            s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
         effects.persist();  // the promise is on the disk before the answer is sent
         wait_for_a_leader(s, ctx, effects);
-        effects.note("promises ballot {} to node {}", m.ballot.round, from);
+        effects.note("[promises_ballot] promises ballot {ballot} to node {proposer:node}",
+                     m.ballot.round, from);
     }
     effects.send(from, Promise{m.ballot, s.disk.accepted});
 }
 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.role != Role::candidate || m.ballot != s.disk.promised) {
-        effects.note("ignores a promise that it no longer needs");
+        effects.note("[ignores_promise] ignores a promise that it no longer needs");
         return;
     }
     record_promise(s, from, m.accepted);
-    effects.note("has {} of {} promises", count(s.memory.promises), ctx.members);
+    effects.note("[counts_promises] has {promises} of {members} promises", count(s.memory.promises),
+                 ctx.members);
     if (has_quorum(s.memory.promises.size(), ctx.members)) {
         become_leader(s, ctx, effects);
     }
@@ -162,7 +167,7 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     m.leader = ctx.self;
     m.acceptors.clear();
     effects.cancel_timer(Timer::patience);
-    effects.note("leads ballot {}", s.disk.promised.round);
+    effects.note("[leads_ballot] leads ballot {ballot}", s.disk.promised.round);
     const std::vector<Accepted> found = std::exchange(m.reported, {});
     for (const Accepted& slot : found) {
         propose(s, ctx, count(m.acceptors) + 1, slot.ballot.used() ? slot.value : Value{}, effects);
@@ -173,7 +178,7 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
 // The node has seen a higher ballot that has no leader yet, so it becomes a follower and waits.
 void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.role == Role::leader) {
-        effects.note("steps down because it sees a higher ballot");
+        effects.note("[steps_down_higher_ballot] steps down because it sees a higher ballot");
         effects.cancel_timer(Timer::heartbeat);
     }
     s.memory.role = Role::follower;
@@ -184,7 +189,8 @@ void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effect
 void MultiPaxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& effects) {
     s.memory.round_seen = std::max(s.memory.round_seen, m.promised.round);
     if (s.memory.role != Role::follower && m.promised > s.disk.promised) {
-        effects.note("yields to ballot {} of node {}", m.promised.round, m.promised.node);
+        effects.note("[yields_to_ballot] yields to ballot {ballot} of node {proposer:node}",
+                     m.promised.round, m.promised.node);
         wait_for_a_leader(s, ctx, effects);
     }
 }
@@ -194,7 +200,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects
 void MultiPaxos::on_command(State& s, const Context& ctx, const Command& command,
                             Effects& effects) {
     if (s.memory.role != Role::leader) {
-        effects.note("is not the leader, so the client must ask another node");
+        effects.note(
+            "[refuses_client_not_leader] is not the leader, so the client must ask another node");
         return;
     }
     propose(s, ctx, count(s.memory.acceptors) + 1, std::get<Propose>(command).value, effects);
@@ -226,19 +233,21 @@ void MultiPaxos::accept(State& s, Ballot ballot, std::int64_t slot, Value value,
 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects) {
     if (m.ballot < s.disk.promised) {
-        effects.note("refuses because it has promised ballot {} to node {}", s.disk.promised.round,
-                     s.disk.promised.node);
+        effects.note(
+            "[refuses_lower_ballot] refuses because it has promised ballot {ballot} to node "
+            "{proposer:node}",
+            s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
     follow(s, ctx, from, m.ballot, effects);
     if (m.slot > count(s.disk.accepted) + 10'000) {
-        return effects.note("ignores slot {} until it has caught up", m.slot);
+        return effects.note("[ignores_slot] ignores slot {slot} until it has caught up", m.slot);
     }
     const bool known = count(s.disk.accepted) >= m.slot &&
                        s.disk.accepted.at(slot_index(m.slot)).ballot == m.ballot;
     if (!known) {
         accept(s, m.ballot, m.slot, m.value, effects);
-        effects.note("accepts slot {}", m.slot);
+        effects.note("[accepts_slot] accepts slot {slot}", m.slot);
     }
     effects.send(from, AcceptReply{m.ballot, m.slot});
 }
@@ -257,7 +266,7 @@ void MultiPaxos::advance_chosen(State& s, const Context& ctx, Effects& effects) 
     while (m.chosen < count(m.acceptors) &&
            has_quorum(m.acceptors.at(slot_index(m.chosen + 1)).size(), ctx.members)) {
         ++m.chosen;
-        effects.note("knows that slot {} is chosen", m.chosen);
+        effects.note("[learns_slot_chosen] knows that slot {slot} is chosen", m.chosen);
     }
 }
 
@@ -269,7 +278,7 @@ void MultiPaxos::send_heartbeats(State& s, const Context& ctx, Effects& effects)
 void MultiPaxos::follow(State& s, const Context& ctx, NodeId leader, Ballot ballot,
                         Effects& effects) {
     if (s.memory.role == Role::leader) {
-        effects.note("steps down because it sees a higher ballot");
+        effects.note("[steps_down_higher_ballot] steps down because it sees a higher ballot");
         effects.cancel_timer(Timer::heartbeat);
     }
     if (ballot > s.disk.promised) {
@@ -284,7 +293,8 @@ void MultiPaxos::follow(State& s, const Context& ctx, NodeId leader, Ballot ball
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                     Effects& effects) {
     if (m.ballot < s.disk.promised) {
-        effects.note("rejects a leader with the stale ballot {}", m.ballot.round);
+        effects.note("[rejects_stale_ballot] rejects a leader with the stale ballot {ballot}",
+                     m.ballot.round);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
     follow(s, ctx, from, m.ballot, effects);

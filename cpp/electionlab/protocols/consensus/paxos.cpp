@@ -91,13 +91,13 @@ void Paxos::schedule_proposal(const State& s, const Context& ctx, Effects& effec
 void Paxos::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::propose:
-            effects.note("begins to propose");
+            effects.note("[begins_to_propose] begins to propose");
             break;
         case Timer::backoff:
-            effects.note("has waited long enough, so it retries");
+            effects.note("[retries_after_backoff] has waited long enough, so it retries");
             break;
         case Timer::round:
-            effects.note("gets no answer from a quorum, so it retries");
+            effects.note("[retries_without_quorum] gets no answer from a quorum, so it retries");
             break;
     }
     prepare(s, ctx, effects);
@@ -136,7 +136,7 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
 // must propose that value.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.phase != Phase::preparing || m.ballot != s.memory.ballot) {
-        effects.note("ignores a promise that it no longer needs");
+        effects.note("[ignores_promise] ignores a promise that it no longer needs");
         return;
     }
     s.memory.promises.insert(from);
@@ -156,9 +156,12 @@ void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
         s.memory.reported.made() && !ctx.options.mutations.has(PaxosMutation::proposes_own_value);
     const Proposal proposal{s.memory.ballot,
                             bound ? s.memory.reported.value : ctx.options.value_of(ctx.self)};
-    effects.note(bound ? "has a quorum of promises and must propose {}, which was accepted before"
-                       : "has a quorum of promises and proposes its own value {}",
-                 proposal.value);
+    effects.note(bound ? Note("[proposes_accepted_value] has a quorum of promises and must propose "
+                              "{value}, which was accepted before",
+                              proposal.value)
+                       : Note("[proposes_own_value] has a quorum of promises and proposes its own "
+                              "value {value}",
+                              proposal.value));
     effects.broadcast(Accept{proposal});
     accept(s, ctx, proposal, effects);
 }
@@ -174,7 +177,8 @@ void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& eff
     if (!proposes || to <= s.memory.ballot) {
         return;
     }
-    effects.note("yields to ballot {} of node {}", to.round, to.node);
+    effects.note("[yields_to_ballot] yields to ballot {ballot} of node {proposer:node}", to.round,
+                 to.node);
     s.memory.round_seen = std::max(s.memory.round_seen, to.round);
     if (ctx.options.backoff.max.ns == 0) {
         return prepare(s, ctx, effects);
@@ -192,8 +196,10 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
         return effects.send(from, Chosen{s.disk.chosen});
     }
     if (m.ballot < s.disk.promised) {
-        effects.note("refuses because it has promised ballot {} to node {}", s.disk.promised.round,
-                     s.disk.promised.node);
+        effects.note(
+            "[refuses_lower_ballot] refuses because it has promised ballot {ballot} to node "
+            "{proposer:node}",
+            s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{m.ballot, s.disk.promised});
     }
     if (m.ballot > s.disk.promised) {
@@ -214,8 +220,10 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effec
         return effects.send(from, Chosen{s.disk.chosen});
     }
     if (ballot < s.disk.promised) {
-        effects.note("refuses because it has promised ballot {} to node {}", s.disk.promised.round,
-                     s.disk.promised.node);
+        effects.note(
+            "[refuses_lower_ballot] refuses because it has promised ballot {ballot} to node "
+            "{proposer:node}",
+            s.disk.promised.round, s.disk.promised.node);
         return effects.send(from, Nack{ballot, s.disk.promised});
     }
     accept(s, ctx, m.proposal, effects);
@@ -231,7 +239,8 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
         }
         s.disk.history.push_back(proposal);
         effects.persist();  // the acceptance is on the disk before it is announced
-        effects.note("accepts {} under ballot {}", proposal.value, proposal.ballot.round);
+        effects.note("[accepts_proposal] accepts {value} under ballot {ballot}", proposal.value,
+                     proposal.ballot.round);
     }
     if (ctx.options.learning == Learning::broadcast) {
         effects.broadcast(Accepted{proposal});
@@ -265,7 +274,8 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
     if (!ctx.options.accept_quorum.is_met(m.acceptors, ctx.members)) {
         return;
     }
-    effects.note("learns that {} is chosen because a quorum accepted it", proposal.value);
+    effects.note("[learns_value_chosen] learns that {value} is chosen because a quorum accepted it",
+                 proposal.value);
     learn(s, proposal, effects);
     if (ctx.options.learning == Learning::told) {
         effects.broadcast(Chosen{proposal});
@@ -274,7 +284,7 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
 
 void Paxos::on(State& s, const Context&, NodeId, const Chosen& m, Effects& effects) {
     if (!s.disk.chosen.made()) {
-        effects.note("is told that {} is chosen", m.proposal.value);
+        effects.note("[hears_value_chosen] is told that {value} is chosen", m.proposal.value);
         learn(s, m.proposal, effects);
     }
 }

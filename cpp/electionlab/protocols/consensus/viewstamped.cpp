@@ -52,7 +52,8 @@ void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::recovering;
     ++s.disk.nonce;
     effects.persist();
-    effects.note("has lost its memory, so it starts recovery with nonce {}", s.disk.nonce);
+    effects.note("[starts_recovery] has lost its memory, so it starts recovery with nonce {nonce}",
+                 s.disk.nonce);
     effects.broadcast(Recovery{s.disk.nonce, s.disk.view});
     effects.set_timer(Timer::recovery, TimerSpec::fixed(ctx.options.recovery_retry));
 }
@@ -60,10 +61,11 @@ void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
 void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::silence:
-            effects.note("has not heard from the primary of view {}", s.memory.view);
+            effects.note("[primary_times_out] has not heard from the primary of view {view}",
+                         s.memory.view);
             return begin_view_change(s, ctx, s.memory.view + 1, effects);
         case Timer::view_change:
-            effects.note("gives up on view {}", s.memory.view);
+            effects.note("[gives_up_view] gives up on view {view}", s.memory.view);
             return begin_view_change(s, ctx, s.memory.view + 1, effects);
         case Timer::heartbeat:
             return send_heartbeat(s, ctx, effects);
@@ -92,7 +94,8 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
                              Effects& effects) {
     Memory& m = s.memory;
     if (!view(s, ctx).leads()) {
-        effects.note("is not the primary, so the client must ask another node");
+        effects.note(
+            "[refuses_client_not_primary] is not the primary, so the client must ask another node");
         return;
     }
     m.log.push_back(std::get<Request>(command).operation);
@@ -109,11 +112,13 @@ bool Viewstamped::accept_from_primary(State& s, const Context& ctx, NodeId from,
                                       Effects& effects) {
     Memory& m = s.memory;
     if (view < m.view) {
-        effects.note("ignores the stale view {}", view);
+        effects.note("[ignores_stale_view] ignores the stale view {view}", view);
         return false;
     }
     if (view > m.view || m.status != Status::normal) {
-        effects.note("has missed the start of view {}, so it asks for the state", view);
+        effects.note(
+            "[missed_view_start] has missed the start of view {view}, so it asks for the state",
+            view);
         effects.send(from, GetState{view});
         return false;
     }
@@ -128,7 +133,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Prepare& p
         return;
     }
     if (p.number > m.log.last_index() + 1) {
-        effects.note("has missed operations before number {}, so it asks for them", p.number);
+        effects.note(
+            "[missed_earlier_operations] has missed operations before number {operation}, so it "
+            "asks for them",
+            p.number);
         return effects.send(from, GetState{m.view});
     }
     if (p.number == m.log.last_index() + 1) {
@@ -157,7 +165,7 @@ void Viewstamped::advance_commit(State& s, const Context& ctx, Effects& effects)
     EL_ASSERT(m.committed >= 0);
     while (m.committed < m.log.last_index() && has_quorum(held(m.committed + 1), ctx.members)) {
         ++m.committed;
-        effects.note("commits operation {}", m.committed);
+        effects.note("[commits_operation] commits operation {operation}", m.committed);
     }
 }
 
@@ -181,7 +189,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Commit& c,
     }
     m.committed = std::max(m.committed, std::min(c.committed, m.log.last_index()));
     if (c.committed > m.log.last_index()) {
-        effects.note("has missed operations up to number {}, so it asks for them", c.committed);
+        effects.note(
+            "[missed_committed_operations] has missed operations up to number {operation}, so it "
+            "asks for them",
+            c.committed);
         effects.send(from, GetState{m.view});
     }
 }
@@ -200,8 +211,8 @@ void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Ef
     effects.cancel_timer(Timer::silence);
     effects.cancel_timer(Timer::heartbeat);
     effects.set_timer(Timer::view_change, TimerSpec::fixed(ctx.options.view_change_timeout));
-    effects.note("changes to view {}, whose primary is node {}", view,
-                 primary_of(view, ctx.members));
+    effects.note("[changes_view] changes to view {view}, whose primary is node {primary:node}",
+                 view, primary_of(view, ctx.members));
     effects.broadcast(StartViewChange{view});
     send_do_view_change(s, ctx, effects);
 }
@@ -263,7 +274,8 @@ void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId fro
     }
     m.log = found.log;
     m.committed = found.committed;
-    effects.note("is the primary of view {}, with {} operations", m.view, m.log.last_index());
+    effects.note("[becomes_primary] is the primary of view {view}, with {operations} operations",
+                 m.view, m.log.last_index());
     effects.broadcast(StartView{m.view, m.log, m.committed});
     enter_normal_status(s, ctx, effects);
     advance_commit(s, ctx, effects);
@@ -275,7 +287,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartView&
     const bool waits = m.view == s.memory.view && s.memory.status == Status::view_change;
     if (m.view > s.memory.view || waits) {
         adopt_state(s, ctx, m.view, m.log, m.committed, effects);
-        effects.note("follows node {} in view {}", from, m.view);
+        effects.note("[follows_in_view] follows node {primary:node} in view {view}", from, m.view);
     }
 }
 
@@ -346,7 +358,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryRe
                      Effects& effects) {
     Found& found = s.memory.found;
     if (s.memory.status != Status::recovering || answer.nonce != s.disk.nonce) {
-        effects.note("ignores an answer to an earlier recovery");
+        effects.note("[ignores_earlier_recovery] ignores an answer to an earlier recovery");
         return;
     }
     found.senders.insert(from);
@@ -361,7 +373,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryRe
     }
     if (found.senders.size() >= answers_needed(ctx.members) && found.from_primary &&
         found.view >= s.disk.view) {
-        effects.note("has recovered into view {}", found.view);
+        effects.note("[recovers_into_view] has recovered into view {view}", found.view);
         const Found complete = found;
         adopt_state(s, ctx, complete.view, complete.log, complete.committed, effects);
     }
@@ -380,7 +392,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId, const NewState& m, Ef
     const bool missing =
         s.memory.status == Status::view_change || s.memory.log.size() < m.log.size();
     if (m.view > s.memory.view || (same && missing)) {
-        effects.note("has the state of view {}", m.view);
+        effects.note("[receives_view_state] has the state of view {view}", m.view);
         adopt_state(s, ctx, m.view, m.log, m.committed, effects);
     }
 }

@@ -221,7 +221,7 @@ void Zab::on_command(State& s, const Context& ctx, const Command& command, Effec
 void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::notification:
-            effects.note("has no quorum yet, so it resends its vote");
+            effects.note("[resends_vote] has no quorum yet, so it resends its vote");
             ++s.memory.repeated;
             send_notifications(s, ctx, effects);
             effects.set_timer(Timer::notification,
@@ -229,7 +229,8 @@ void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) 
             return;
         case Timer::finalize:
             effects.note(
-                "has received no better vote, so it accepts the quorum's choice of node {}",
+                "[accepts_quorum_choice] has received no better vote, so it accepts the quorum's "
+                "choice of node {leader:node}",
                 s.memory.proposal.leader);
             return decide(s, ctx, s.memory.proposal, s.memory.round, effects);
         case Timer::connect:
@@ -237,11 +238,15 @@ void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) 
             effects.set_timer(Timer::connect, TimerSpec::fixed(ctx.options.connect_retry));
             return;
         case Timer::read:
-            effects.note("has not heard from node {} in time, so it starts a new election",
-                         s.memory.decided.leader);
+            effects.note(
+                "[elected_leader_times_out] has not heard from node {leader:node} in time, so it "
+                "starts a new election",
+                s.memory.decided.leader);
             return disconnect_and_look(s, ctx, effects);
         case Timer::phase:
-            effects.note("did not get a quorum of followers in time, so it starts a new election");
+            effects.note(
+                "[followers_time_out] did not get a quorum of followers in time, so it starts a "
+                "new election");
             return disconnect_and_look(s, ctx, effects);
         case Timer::tick:
             return half_tick(s, ctx, effects);
@@ -283,8 +288,10 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
         return;
     }
     if (m.state == Peer::looking && m.round < s.memory.round) {
-        effects.note("is already in round {}, so it sends its vote to node {}", s.memory.round,
-                     from);
+        effects.note(
+            "[answers_older_round] is already in round {round}, so it sends its vote to node "
+            "{sender:node}",
+            s.memory.round, from);
         effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
     }
     // Only a new vote postpones the resend timer, and only before the first resend. Otherwise nodes
@@ -320,14 +327,16 @@ void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification&
         return;
     }
     if (m.round > s.memory.round) {
-        effects.note("joins round {} of node {}", m.round, from);
+        effects.note("[joins_round] joins round {round} of node {sender:node}", m.round, from);
         s.memory.round = m.round;
         s.memory.votes.clear();
         const Vote own = own_vote(s, ctx.self);
         s.memory.proposal = better(m.vote, own) ? m.vote : own;
         send_notifications(s, ctx, effects);
     } else if (better(m.vote, s.memory.proposal)) {
-        effects.note("changes its vote to node {}, which is a better candidate", m.vote.leader);
+        effects.note(
+            "[changes_vote] changes its vote to node {candidate:node}, which is a better candidate",
+            m.vote.leader);
         s.memory.proposal = m.vote;
         send_notifications(s, ctx, effects);
     }
@@ -343,8 +352,10 @@ void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
     if (!has_quorum(s.memory.votes.agreeing_with(wanted), ctx.members)) {
         return;
     }
-    effects.note("sees a quorum for node {}, but waits in case a better vote arrives",
-                 s.memory.proposal.leader);
+    effects.note(
+        "[awaits_better_vote] sees a quorum for node {candidate:node}, but waits in case a better "
+        "vote arrives",
+        s.memory.proposal.leader);
     s.memory.finalizing = true;
     effects.cancel_timer(Timer::notification);
     effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
@@ -400,7 +411,8 @@ void Zab::decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Ef
 // --- follower ---
 
 void Zab::follow(State& s, const Context& ctx, Effects& effects) {
-    effects.note("follows node {} and asks for the new epoch", s.memory.decided.leader);
+    effects.note("[asks_for_epoch] follows node {leader:node} and asks for the new epoch",
+                 s.memory.decided.leader);
     s.memory.peer = Peer::following;
     s.memory.stage = Stage::connecting;
     effects.send(s.memory.decided.leader, FollowerInfo{s.disk.accepted_epoch});
@@ -429,8 +441,10 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Eff
         return;
     }
     if (m.epoch < s.disk.accepted_epoch) {
-        effects.note("has already accepted epoch {}, so it cannot join epoch {}",
-                     s.disk.accepted_epoch, m.epoch);
+        effects.note(
+            "[refuses_older_epoch] has already accepted epoch {accepted_epoch}, so it cannot join "
+            "epoch {epoch}",
+            s.disk.accepted_epoch, m.epoch);
         return disconnect_and_look(s, ctx, effects);
     }
     const bool counts = m.epoch > s.disk.accepted_epoch;
@@ -453,10 +467,14 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effe
     }
     if (s.memory.stage == Stage::discovered) {
         if (m.keep > s.disk.history.last_index()) {
-            effects.note("has lost the history that it reported, so it starts a new election");
+            effects.note(
+                "[lost_history] has lost the history that it reported, so it starts a new "
+                "election");
             return disconnect_and_look(s, ctx, effects);
         }
-        effects.note("copies the history of node {} and enters epoch {}", from, m.epoch);
+        effects.note(
+            "[copies_history] copies the history of node {leader:node} and enters epoch {epoch}",
+            from, m.epoch);
         synchronise(s, m, effects);
         effects.persist();
         s.memory.stage = Stage::synchronised;
@@ -471,7 +489,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
         return;
     }
     if (s.memory.stage == Stage::synchronised) {
-        effects.note("follows node {} in epoch {}", from, m.epoch);
+        effects.note("[follows_in_epoch] follows node {leader:node} in epoch {epoch}", from,
+                     m.epoch);
         s.memory.stage = Stage::broadcast;
         if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
             // All members of the ensemble must report the same epoch to looking nodes.
@@ -504,7 +523,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& 
 void Zab::on(State& s, const Context& ctx, NodeId from, const Closed&, Effects& effects) {
     if (s.memory.peer == Peer::leading) {
         if (Learner* const l = learner(s, from); l != nullptr) {
-            effects.note("loses its connection to node {}", from);
+            effects.note("[loses_connection] loses its connection to node {peer:node}", from);
             l->stage = Stage::gone;
         }
         return;
@@ -513,11 +532,16 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Closed&, Effects& 
         return;
     }
     if (s.memory.stage == Stage::connecting && ++s.memory.refusals < ctx.options.connect_tries) {
-        effects.note("is refused by node {}, but retries because that node may still become leader",
-                     from);
+        effects.note(
+            "[retries_connection] is refused by node {leader:node}, but retries because that node "
+            "may still become leader",
+            from);
         return;
     }
-    effects.note("loses its connection to node {}, so it starts a new election", from);
+    effects.note(
+        "[loses_leader_connection] loses its connection to node {leader:node}, so it starts a new "
+        "election",
+        from);
     disconnect_and_look(s, ctx, effects);
 }
 
@@ -542,7 +566,8 @@ void Zab::disconnect_and_look(State& s, const Context& ctx, Effects& effects) {
 // --- leader ---
 
 void Zab::lead(State& s, const Context& ctx, Effects& effects) {
-    effects.note("wins the vote and waits for a quorum of followers to agree on a new epoch");
+    effects.note(
+        "[wins_vote] wins the vote and waits for a quorum of followers to agree on a new epoch");
     s.memory.peer = Peer::leading;
     s.memory.phase = Phase::discovery;
     s.memory.epoch = s.disk.accepted_epoch + 1;
@@ -589,7 +614,7 @@ void Zab::choose_epoch(State& s, const Context& ctx, Effects& effects) {
     if (!has_quorum(s.memory.learners.size() + 1, ctx.members)) {
         return;
     }
-    effects.note("proposes the new epoch {}", s.memory.epoch);
+    effects.note("[proposes_epoch] proposes the new epoch {epoch}", s.memory.epoch);
     s.disk.accepted_epoch = s.memory.epoch;
     effects.persist();
     s.memory.phase = Phase::acceptance;
@@ -615,7 +640,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effec
     if (m.counts) {
         if (m.current_epoch > s.disk.current_epoch ||
             (m.current_epoch == s.disk.current_epoch && m.zxid > s.disk.last_zxid)) {
-            effects.note("cannot lead node {}, whose history is newer", from);
+            effects.note(
+                "[follower_is_newer] cannot lead node {follower:node}, whose history is newer",
+                from);
             l->stage = Stage::gone;
             effects.send(from, Closed{});
             return;
@@ -632,7 +659,7 @@ void Zab::accept_epoch(State& s, const Context& ctx, Effects& effects) {
     if (!has_quorum(accepted + 1, ctx.members)) {
         return;
     }
-    effects.note("has a quorum that accepts epoch {}", s.memory.epoch);
+    effects.note("[quorum_accepts_epoch] has a quorum that accepts epoch {epoch}", s.memory.epoch);
     s.disk.current_epoch = s.memory.epoch;
     effects.persist();
     s.memory.phase = Phase::synchronisation;
@@ -672,7 +699,7 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     if (!has_quorum(acknowledged + 1, ctx.members)) {
         return;
     }
-    effects.note("leads epoch {}", s.memory.epoch);
+    effects.note("[leads_epoch] leads epoch {epoch}", s.memory.epoch);
     s.memory.phase = Phase::broadcast;
     s.memory.committed = s.disk.history.last_index();  // a quorum has the whole history
     s.memory.half = false;
@@ -730,7 +757,8 @@ void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
             std::count_if(learners.begin(), learners.end(),
                           [](const Learner& l) { return l.stage != Stage::gone; });
         if (!has_quorum(static_cast<std::size_t>(connected) + 1, ctx.members)) {
-            effects.note("has lost its quorum of followers, so it starts a new election");
+            effects.note(
+                "[loses_quorum] has lost its quorum of followers, so it starts a new election");
             return disconnect_and_look(s, ctx, effects);
         }
     }
@@ -747,8 +775,10 @@ void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
 void Zab::close_silent(State& s, Effects& effects) {
     for (Learner& l : s.memory.learners) {
         if (l.stage != Stage::gone && s.memory.tick > l.deadline) {
-            effects.note("has not heard from node {} for too long, so it closes the connection",
-                         l.node);
+            effects.note(
+                "[closes_connection] has not heard from node {follower:node} for too long, so it "
+                "closes the connection",
+                l.node);
             l.stage = Stage::gone;
             effects.send(l.node, Closed{});
         }

@@ -61,8 +61,10 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
     if (s.disk.current_epoch != m.epoch) {
         if (m.sync == Sync::trunc) {
-            effects.note("discards its transactions after number {}, because the leader lacks them",
-                         m.keep);
+            effects.note(
+                "[discards_transactions] discards its transactions after number {index}, because "
+                "the leader lacks them",
+                m.keep);
         }
         s.disk.history.truncate(m.keep);
         s.disk.last_zxid = m.zxid;
@@ -75,7 +77,8 @@ void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
 
 void Zab::propose(State& s, const Context& ctx, std::int64_t value, Effects& effects) {
     if (!view(s, ctx).leads()) {
-        return effects.note("is not the leader, so the client must ask another node");
+        return effects.note(
+            "[refuses_client_not_leader] is not the leader, so the client must ask another node");
     }
     const Epoch epoch = s.memory.epoch;
     const Zxid zxid{epoch, s.disk.last_zxid.epoch == epoch ? s.disk.last_zxid.counter + 1 : 1};
@@ -120,7 +123,7 @@ void Zab::commit(State& s, const Context& ctx, Effects& effects) {
         return;
     }
     m.committed = committed;
-    effects.note("commits the transactions up to number {}", committed);
+    effects.note("[commits_transactions] commits the transactions up to number {index}", committed);
     for (const Learner& l : m.learners) {
         if (is_synchronised(l.stage)) {
             effects.send(l.node, Commit{m.epoch, committed});

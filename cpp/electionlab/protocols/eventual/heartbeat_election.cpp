@@ -39,7 +39,7 @@ void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects)
 }
 
 void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted and initially trusts every node");
+    effects.note("[restarts_trusting_all] has restarted and initially trusts every node");
     begin(s, ctx, no_node, effects);
 }
 
@@ -52,7 +52,9 @@ void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, Node
         effects.broadcast(Heartbeat{s.memory.beats});
         return schedule_heartbeat(s, ctx, effects);
     }
-    effects.note("suspects node {} because no heartbeat arrived in time", about);
+    effects.note(
+        "[heartbeat_times_out] suspects node {peer:node} because no heartbeat arrived in time",
+        about);
     s.memory.watch.at(about - 1).suspect();
     choose_leader(s, ctx);
 }
@@ -64,12 +66,15 @@ void HeartbeatElection::on_message(State& s, const Context& ctx, NodeId from,
     const std::int64_t number = std::get<Heartbeat>(message).number;
     const auto time_left = peer.heard(ctx.options, number, clock_of(ctx));
     if (!time_left) {
-        effects.note("receives heartbeat {} from node {} too late for it to count", number, from);
+        effects.note(
+            "[heartbeat_too_late] receives heartbeat {number} from node {sender:node} too late for "
+            "it to count",
+            number, from);
         return;
     }
     effects.set_timer(Timer::suspect, from, TimerSpec::fixed(*time_left));
     if (was_suspected) {
-        effects.note("hears from node {} and trusts it again", from);
+        effects.note("[trusts_again] hears from node {sender:node} and trusts it again", from);
         choose_leader(s, ctx);
     }
 }

@@ -48,7 +48,7 @@ void Omega::on_start(State& s, const Context& ctx, Effects& effects) {
 }
 
 void Omega::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted and counts that as an accusation");
+    effects.note("[restart_counts_as_accusation] has restarted and counts that as an accusation");
     s.memory.peers.resize(ctx.members);
     ++s.disk.accusations;
     effects.persist();
@@ -59,7 +59,8 @@ void Omega::on_timer(State& s, const Context& ctx, Timer timer, NodeId about, Ef
     if (timer == Timer::alive) {
         return send_alive(s, ctx, effects);
     }
-    effects.note("has not heard from node {} in time, so it accuses that node", about);
+    effects.note("[accuses] has not heard from node {peer:node} in time, so it accuses that node",
+                 about);
     Peer& peer = s.memory.peers.at(about - 1);
     peer.active = false;
     ++peer.expiries;
@@ -76,8 +77,10 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
     Peer& peer = s.memory.peers.at(from - 1);
     const auto leading = rank_of(s, ctx, s.memory.leader);
     if (m.accusations < peer.accusations) {
-        effects.note("knows of {} accusations against node {}, so it sends a reminder",
-                     peer.accusations, from);
+        effects.note(
+            "[sends_reminder] knows of {count} accusations against node {peer:node}, so it sends a "
+            "reminder",
+            peer.accusations, from);
         effects.send(from, Reminder{peer.accusations});
     }
     peer.accusations = std::max(peer.accusations, m.accusations);
@@ -94,11 +97,12 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
 void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
     if (m.phase != s.memory.phase) {
         effects.note(
-            "stepped down voluntarily in phase {}, so the accusation from node {} does not count",
+            "[dismisses_accusation] stepped down voluntarily in phase {phase}, so the accusation "
+            "from node {sender:node} does not count",
             m.phase, from);
         return;
     }
-    effects.note("is accused by node {}", from);
+    effects.note("[is_accused] is accused by node {sender:node}", from);
     accept_count(s, ctx, s.disk.accusations + 1, effects);
 }
 
@@ -135,10 +139,13 @@ void Omega::update_leader(State& s, const Context& ctx, Effects& effects) {
     const bool led = s.memory.leader == ctx.self;
     s.memory.leader = best;
     if (best == ctx.self) {
-        effects.note("has not heard from a better node recently, so it becomes leader");
+        effects.note(
+            "[leads_as_best] has not heard from a better node recently, so it becomes leader");
         send_alive(s, ctx, effects);
     } else {
-        effects.note("follows node {}, whose accusation count is {}", best, least);
+        effects.note(
+            "[follows_least_accused] follows node {leader:node}, whose accusation count is {count}",
+            best, least);
         if (led) {
             ++s.memory.phase;
             effects.cancel_timer(Timer::alive);

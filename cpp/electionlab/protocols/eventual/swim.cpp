@@ -71,7 +71,8 @@ void Swim::on_start(State& s, const Context& ctx, Effects& effects) {
 }
 
 void Swim::on_restart(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has restarted in incarnation {}", s.disk.incarnation + 1);
+    effects.note("[restarts_in_incarnation] has restarted in incarnation {incarnation}",
+                 s.disk.incarnation + 1);
     ++s.disk.incarnation;
     effects.persist();
     s.memory.members.resize(ctx.members);
@@ -91,7 +92,10 @@ void Swim::on_timer(State& s, const Context& ctx, Timer timer, NodeId about, Eff
             return ask_proxies(s, ctx, effects);
         case Timer::suspicion: {
             const Member& member = s.memory.members.at(about - 1);
-            effects.note("declares node {} dead because the suspicion was not refuted", about);
+            effects.note(
+                "[declares_dead] declares node {peer:node} dead because the suspicion was not "
+                "refuted",
+                about);
             return apply_update(s, ctx, {about, Status::dead, member.incarnation}, effects);
         }
     }
@@ -124,7 +128,8 @@ void Swim::on(State& s, const Context& ctx, NodeId from, const PingReq& m, Effec
     if (m.target == no_node || m.target == ctx.self) {
         return;
     }
-    effects.note("pings node {} on behalf of node {}", m.target, from);
+    effects.note("[pings_on_behalf] pings node {target:node} on behalf of node {origin:node}",
+                 m.target, from);
     effects.send(m.target, Ping{from, m.probe, gossip(s, ctx, m.target)});
 }
 
@@ -133,7 +138,8 @@ void Swim::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effec
         return;
     }
     if (m.origin != ctx.self) {
-        effects.note("tells node {} that node {} is alive", m.origin, m.target);
+        effects.note("[reports_alive] tells node {origin:node} that node {target:node} is alive",
+                     m.origin, m.target);
         effects.send(m.origin, Ack{m.origin, m.target, m.probe, gossip(s, ctx, m.origin)});
     } else if (m.probe == s.memory.probe && m.target == s.memory.target) {
         s.memory.target = no_node;
@@ -150,7 +156,9 @@ void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
             mix64(static_cast<std::uint64_t>(ctx.clock.ns) ^ ctx.self * golden_gamma) | 1);
     }
     if (m.target != no_node && m.members.at(m.target - 1).status == Status::alive) {
-        effects.note("suspects node {}, which has not answered for a whole period", m.target);
+        effects.note(
+            "[suspects] suspects node {target:node}, which has not answered for a whole period",
+            m.target);
         apply_update(s, ctx, {m.target, Status::suspect, m.members.at(m.target - 1).incarnation},
                      effects);
     }
@@ -175,8 +183,10 @@ void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
         }
     }
     const std::size_t asked = std::min<std::size_t>(ctx.options.proxies, others.size());
-    effects.note("gets no answer from node {}, so it asks {} others to try", m.target,
-                 static_cast<std::int64_t>(asked));
+    effects.note(
+        "[pings_indirectly] gets no answer from node {target:node}, so it asks {count} others to "
+        "try",
+        m.target, static_cast<std::int64_t>(asked));
     for (std::size_t i = 0; i < asked; ++i) {
         std::swap(others[i], others[i + draw(s, others.size() - i)]);
         effects.send(others[i], PingReq{m.target, m.probe, gossip(s, ctx, others[i])});
@@ -238,7 +248,8 @@ void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& eff
         return queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     }
     effects.note(
-        "hears that it is suspected or declared dead, and refutes this with incarnation {}",
+        "[refutes_suspicion] hears that it is suspected or declared dead, and refutes this with "
+        "incarnation {incarnation}",
         news.incarnation + 1);
     s.disk.incarnation = news.incarnation + 1;
     effects.persist();

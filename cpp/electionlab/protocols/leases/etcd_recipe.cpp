@@ -135,7 +135,7 @@ void EtcdRecipe::on_start(State& s, const Context& ctx, Effects& effects) {
 
 void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (is_service(ctx)) {
-        effects.note("has restarted, so it renews all leases");
+        effects.note("[renews_all_leases] has restarted, so it renews all leases");
         s.memory.service.started = ctx.clock;
         s.memory.service.promote(s.disk.store, ctx.clock, ctx.options.promote_extend);
         set_expiry(s, ctx, effects);
@@ -158,7 +158,9 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
             effects.set_timer(Timer::keep_alive, TimerSpec::fixed(ctx.options.keep_alive_poll));
             return;
         case Timer::deadline:
-            effects.note("has had no reply about its lease for a whole TTL, so its session ends");
+            effects.note(
+                "[session_times_out] has had no reply about its lease for a whole TTL, so its "
+                "session ends");
             return lose_session(s, ctx, effects);
         case Timer::campaign:  // retry the unanswered request, or re-register the watch
             return campaign(s, ctx, m.step, effects);
@@ -188,7 +190,7 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
                             Effects& effects) {
     Member& m = s.memory.member;
     if (is_service(ctx)) {
-        effects.note("does not take part in elections");
+        effects.note("[not_a_contender] does not take part in elections");
     } else if (std::holds_alternative<Campaign>(command)) {
         if (m.step == Step::out) {
             campaign(s, ctx, m.lease == kv::no_lease ? Step::granting : Step::putting, effects);
@@ -200,13 +202,13 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
             campaign(s, ctx, Step::proclaiming, effects);
         }
     } else if (m.step == Step::out || m.step == Step::granting) {
-        effects.note("has not joined an election yet");
+        effects.note("[not_in_election] has not joined an election yet");
     } else if (std::holds_alternative<Resign>(command)) {
-        effects.note("resigns");
+        effects.note("[resigns] resigns");
         cancel_campaign(s, effects);
         campaign(s, ctx, Step::resigning, effects);
     } else {
-        effects.note("closes its session");
+        effects.note("[closes_session] closes its session");
         effects.send(service(ctx), kv::LeaseRevoke{next_request(s), m.lease});
         cancel_campaign(s, effects);
         m.step = Step::out;
@@ -225,7 +227,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGr
     }
     const kv::LeaseId lease = s.disk.store.grant(m.ttl);
     s.memory.service.renew(lease, ctx.clock + m.ttl);
-    fx.note("grants node {} lease {}", from, lease);
+    fx.note("[grants_session_lease] grants node {client:node} lease {lease}", from, lease);
     fx.persist();
     set_expiry(s, ctx, fx);
     fx.send(from, kv::LeaseGrantReply{m.request, lease, m.ttl});
@@ -280,7 +282,10 @@ void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::WatchCancel
 
 void EtcdRecipe::expire_leases(State& s, const Context& ctx, Effects& effects) {
     for (const kv::LeaseId lease : s.memory.service.expired(ctx.clock)) {
-        effects.note("finds that lease {} has expired, so it deletes the lease's keys", lease);
+        effects.note(
+            "[deletes_expired_keys] finds that lease {lease} has expired, so it deletes the "
+            "lease's keys",
+            lease);
         s.disk.store.revoke(lease);
         s.memory.service.drop(lease);
     }
@@ -320,7 +325,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseKeepAli
         return;
     }
     if (m.ttl.ns == 0) {
-        fx.note("learns that its lease has expired");
+        fx.note("[learns_lease_expired] learns that its lease has expired");
         return lose_session(s, ctx, fx);
     }
     const Instant from = ctx.options.count_from == CountFrom::sending ? m.sent_at : ctx.clock;
@@ -413,7 +418,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m,
         return;
     }
     if (m.lease_not_found) {
-        fx.note("learns that its lease has expired");
+        fx.note("[learns_lease_expired] learns that its lease has expired");
         lose_session(s, ctx, fx);
     } else if (member.step == Step::putting) {
         member.revision = m.succeeded ? m.revision : m.kv ? m.kv->create_revision : 0;
@@ -421,7 +426,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m,
     } else if (member.step == Step::proclaiming && m.succeeded) {
         campaign(s, ctx, Step::leading, fx);
     } else if (member.step == Step::proclaiming) {  // etcd's ErrElectionNotLeader
-        fx.note("learns that its key is gone, so it does not lead");
+        fx.note("[learns_key_gone] learns that its key is gone, so it does not lead");
         lose_session(s, ctx, fx);
     } else if (member.step == Step::resigning) {
         campaign(s, ctx, Step::out, fx);
@@ -448,8 +453,10 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& 
         observe(s, ctx, fx);
     } else if (member.step == Step::looking && m.request == member.campaign) {
         if (m.kvs.empty()) {
-            fx.note("finds no key older than its own (revision {}), so it becomes leader",
-                    member.revision);
+            fx.note(
+                "[leads_with_oldest_key] finds no key older than its own (revision {revision}), so "
+                "it becomes leader",
+                member.revision);
             campaign(s, ctx, Step::leading, fx);
         } else {
             member.waits_for = m.kvs[0].key;

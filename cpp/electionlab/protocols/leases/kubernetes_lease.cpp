@@ -173,10 +173,12 @@ void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effect
             if (ctx.options.mutations.has(KubernetesMutation::no_stop_callback)) {
                 return;
             }
-            effects.note("has not renewed its lease by the renew deadline, so it steps down");
+            effects.note(
+                "[misses_renew_deadline] has not renewed its lease by the renew deadline, so it "
+                "steps down");
             return stop(s, ctx, false, effects);
         case Timer::request:
-            effects.note("gets no answer from the API server");
+            effects.note("[api_server_times_out] gets no answer from the API server");
             if (m.step == Step::fast_update) {
                 return get(s, ctx, effects);
             }
@@ -196,14 +198,14 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
                                  Effects& effects) {
     if (std::holds_alternative<DeleteLease>(command)) {
         if (is_server(ctx) && s.disk.exists) {
-            effects.note("deletes the lease, including its count of transitions");
+            effects.note("[deletes_lease] deletes the lease, including its count of transitions");
             s.disk.exists = false;
             s.disk.record = {};
             ++s.disk.resource_version;
             effects.persist();
         }
     } else if (is_server(ctx)) {
-        effects.note("is not running an elector");
+        effects.note("[has_no_elector] is not running an elector");
     } else if (std::holds_alternative<Run>(command)) {
         // An unanswered release does not delay the next run.
         if (s.memory.phase == Phase::stopped ||
@@ -213,7 +215,7 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
     } else if (s.memory.phase == Phase::releasing) {
         s.memory.acts = false;  // the elector will not run again after the release
     } else if (s.memory.phase != Phase::stopped) {
-        effects.note("has done its work and cancels its elector");
+        effects.note("[cancels_elector] has done its work and cancels its elector");
         stop(s, ctx, true, effects);
     }
 }
@@ -242,7 +244,8 @@ void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool al
         effects.persist();
     } else {
         effects.note(
-            "rejects the write from node {} because the record has changed since it was read",
+            "[rejects_conflicting_write] rejects the write from node {client:node} because the "
+            "record has changed since it was read",
             from);
     }
     effects.send(from, WriteReply{request, allowed, s.disk.resource_version});
@@ -299,8 +302,10 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
     }
     if (m.record.holder != no_node && is_lease_valid(s, ctx) && !is_leader(s, ctx)) {
         if (s.memory.acts) {
-            effects.note("sees that node {} holds the lease, but keeps acting as leader",
-                         m.record.holder);
+            effects.note(
+                "[leads_despite_other_holder] sees that node {holder:node} holds the lease, but "
+                "keeps acting as leader",
+                m.record.holder);
         }
         return finish_attempt(s, ctx, false, effects);
     }
@@ -327,7 +332,8 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const WriteReply&
     if (step == Step::release) {
         finish_stopping(s, ctx, !s.memory.acts, effects);
     } else if (step == Step::fast_update && !m.written) {
-        effects.note("cannot renew from its cached record, so it reads the record again");
+        effects.note(
+            "[rereads_record] cannot renew from its cached record, so it reads the record again");
         get(s, ctx, effects);
     } else {
         finish_attempt(s, ctx, m.written, effects);
@@ -355,7 +361,10 @@ void KubernetesLease::finish_attempt(State& s, const Context& ctx, bool succeede
     m.acts = true;
     m.epoch = m.observed.leader_transitions;
     if (m.phase == Phase::acquiring) {
-        effects.note("acquires the lease after {} transitions and becomes leader", m.epoch);
+        effects.note(
+            "[acquires_lease] acquires the lease after {transitions} transitions and becomes "
+            "leader",
+            m.epoch);
         m.phase = Phase::renewing;
         return renew(s, ctx, effects);
     }

@@ -101,17 +101,20 @@ void Lease::on_start(State& s, const Context& ctx, Effects& effects) {
 void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.since = ctx.clock;
     if (!is_manager(ctx)) {
-        effects.note("has restarted and asks for the lease");
+        effects.note("[restarts_and_asks_for_lease] has restarted and asks for the lease");
         ask(s, ctx, effects);
     } else if (!ctx.options.durable_grants) {
         effects.note(
-            "has restarted and does not know who holds the lease, so it waits for a whole TTL");
+            "[restarts_and_waits_for_ttl] has restarted and does not know who holds the lease, so "
+            "it waits for a whole TTL");
         s.memory.waits = true;
         s.memory.until = ctx.clock + ctx.options.lease_ttl;
         effects.set_timer(Timer::expiry, TimerSpec::fixed(ctx.options.lease_ttl));
     } else if (s.disk.holder != no_node) {
-        effects.note("has restarted and assumes that node {} has just renewed its lease",
-                     s.disk.holder);
+        effects.note(
+            "[restarts_and_assumes_renewal] has restarted and assumes that node {holder:node} has "
+            "just renewed its lease",
+            s.disk.holder);
         grant(s, ctx, s.disk.holder, effects);
         s.memory.asked_at =
             // The time of the holder's last Ask is lost, so a Release is ignored until it asks
@@ -124,12 +127,14 @@ void Lease::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects
     if (timer == Timer::ask) {
         ask(s, ctx, effects);
     } else if (is_manager(ctx)) {
-        effects.note("sees that the lease of node {} has expired", s.memory.holder);
+        effects.note("[lease_expires] sees that the lease of node {holder:node} has expired",
+                     s.memory.holder);
         set_free(s, ctx, effects);
     } else {
-        effects.note(s.memory.holder == ctx.self
-                         ? "has not renewed its lease in time, so it steps down"
-                         : "has not heard who holds the lease for a whole TTL");
+        effects.note(
+            s.memory.holder == ctx.self
+                ? Note("[misses_renewal] has not renewed its lease in time, so it steps down")
+                : Note("[holder_unknown] has not heard who holds the lease for a whole TTL"));
         forget_holder(s, effects);
     }
 }
@@ -141,10 +146,10 @@ void Lease::on_message(State& s, const Context& ctx, NodeId from, const Message&
 
 void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& effects) {
     if (is_manager(ctx) || s.memory.holder != ctx.self) {
-        effects.note("has no lease to release");
+        effects.note("[has_no_lease] has no lease to release");
         return;
     }
-    effects.note("steps down and releases its lease");
+    effects.note("[releases_lease] steps down and releases its lease");
     effects.send(manager(ctx), Release{s.memory.token, ctx.clock});
     s.memory.given_back = s.memory.token;
     // Ignore answers that are still in flight, because they would make this node leader again.
@@ -164,7 +169,8 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
     }
     if (!s.memory.waits && s.memory.holder == no_node) {
         ++s.disk.token;
-        effects.note("grants node {} a lease with number {}", from, s.disk.token);
+        effects.note("[grants_lease] grants node {holder:node} a lease with number {token}", from,
+                     s.disk.token);
         effects.persist();
         s.memory.asked_at = m.asked_at;
         grant(s, ctx, from, effects);
@@ -181,7 +187,7 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.given_back_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
-        effects.note("gets the lease back from node {}", from);
+        effects.note("[gets_lease_back] gets the lease back from node {holder:node}", from);
         set_free(s, ctx, effects);
     }
 }
@@ -220,11 +226,13 @@ void Lease::ask_later(const State& s, const Context& ctx, Effects& effects) {
 
 void Lease::on(State& s, const Context& ctx, NodeId, const Answer& m, Effects& effects) {
     if (m.asked_at < s.memory.since || m.token < s.memory.token) {
-        effects.note("ignores a stale answer with number {}", m.token);
+        effects.note("[ignores_stale_lease] ignores a stale answer with number {token}", m.token);
         return;
     }
     if (m.holder == ctx.self && m.token == s.memory.given_back) {
-        effects.note("releases its lease again because the manager missed the first release");
+        effects.note(
+            "[releases_lease_again] releases its lease again because the manager missed the first "
+            "release");
         return effects.send(manager(ctx), Release{m.token, ctx.clock});
     }
     const bool news = m.token > s.memory.token || m.holder != s.memory.holder;
@@ -242,7 +250,8 @@ void Lease::on(State& s, const Context& ctx, NodeId, const Answer& m, Effects& e
         return;
     }
     if (m.holder == ctx.self) {
-        effects.note("holds the lease with number {}, so it becomes leader", m.token);
+        effects.note("[holds_lease] holds the lease with number {token}, so it becomes leader",
+                     m.token);
     }
     record_holder(s, ctx, m.holder, until, effects);
     if (m.holder == ctx.self) {

@@ -186,11 +186,13 @@ void ZkLock::on_timer(State& s, const Context& ctx, Timer timer, Effects& effect
             m.fencing = no_node;
             if (ctx.options.unfenced == Unfenced::goes_on) {
                 work.notes.push_back(
-                    {"gets no answer from the previous leader but proceeds anyway"});
+                    {"[proceeds_without_fencing] gets no answer from the previous leader but "
+                     "proceeds anyway"});
                 m.next = Step::write_crumb;
             } else {
                 work.notes.push_back(
-                    {"gets no answer from the previous leader, so it releases the lock"});
+                    {"[releases_lock_without_fencing] gets no answer from the previous leader, so "
+                     "it releases the lock"});
                 m.next = Step::release;
             }
     }
@@ -219,7 +221,7 @@ void ZkLock::on_message(State& s, const Context& ctx, NodeId from, const Message
 void ZkLock::on_command(State& s, const Context& ctx, const Command&, Effects& effects) {
     Memory& m = s.memory;
     if (ctx.self > ctx.members || !m.acts) {
-        effects.note("has no lock to release");
+        effects.note("[has_no_lock] has no lock to release");
         return;
     }
     m.acts = false;  // stop acting before the lock is released
@@ -234,7 +236,7 @@ void ZkLock::on_command(State& s, const Context& ctx, const Command&, Effects& e
 
 void ZkLock::on(State& s, const Context&, NodeId from, const Fence& m, Effects& effects) {
     if (s.memory.acts && s.memory.epoch < m.epoch) {
-        effects.note("is fenced because node {} holds the lock", from);
+        effects.note("[is_fenced] is fenced because node {holder:node} holds the lock", from);
         s.memory.acts = false;
         s.memory.leader = no_node;
     }
@@ -282,14 +284,17 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             effects.cancel_timer(Timer::fence);
             if (m.acts && ctx.options.step_down_on_disconnect) {
                 work.notes.push_back(
-                    {"stops acting as leader because it cannot know whether it still leads"});
+                    {"[steps_down_disconnected] stops acting as leader because it cannot know "
+                     "whether it still leads"});
                 m.acts = false;
                 m.leader = no_node;
             }
             return;
         case ClientEvent::Kind::expired: {
             if (m.acts) {
-                work.notes.push_back({"stops acting as leader because its session has expired"});
+                work.notes.push_back(
+                    {"[steps_down_session_expired] stops acting as leader because its session has "
+                     "expired"});
             }
             const bool yarn = ctx.options.flavour == LockFlavour::yarn;
             const bool gave_up = m.asked == Step::release || (yarn && m.resigns);
@@ -358,7 +363,9 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
                 m.next = Step::write_crumb;
                 return;
             }
-            work.notes.push_back({"fences node {}, the previous leader", last});
+            work.notes.push_back(
+                {"[fences_previous_leader] fences node {previous:node}, the previous leader",
+                 last});
             m.fencing = last;
             effects.send(last, Fence{m.lock_epoch});
             effects.set_timer(Timer::fence, TimerSpec::fixed(ctx.options.fence_timeout));
@@ -426,7 +433,7 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
 
 void ZkLock::become_leader(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
-    work.notes.push_back({"leads in epoch {}", m.lock_epoch});
+    work.notes.push_back({"[leads_with_lock] leads in epoch {epoch}", m.lock_epoch});
     m.acts = true;
     m.stands = false;
     m.leader = ctx.self;

@@ -221,7 +221,7 @@ void ZkRecipe::on_message(State& s, const Context& ctx, NodeId from, const Messa
 
 void ZkRecipe::on_command(State& s, const Context& ctx, const Command&, Effects& effects) {
     if (ctx.self > ctx.members || s.memory.own.empty()) {
-        effects.note("has no znode to give up");
+        effects.note("[has_no_znode] has no znode to give up");
         return;
     }
     s.memory.resigning = true;
@@ -263,14 +263,17 @@ void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& 
             }
             if (m.acts && ctx.options.step_down_on_disconnect) {
                 work.notes.push_back(
-                    {"stops acting as leader because it cannot know whether it still leads"});
+                    {"[steps_down_disconnected] stops acting as leader because it cannot know "
+                     "whether it still leads"});
                 m.acts = false;
                 m.leader = no_node;
             }
             return;
         case ClientEvent::Kind::expired: {
             if (m.acts) {
-                work.notes.push_back({"stops acting as leader because its session has expired"});
+                work.notes.push_back(
+                    {"[steps_down_session_expired] stops acting as leader because its session has "
+                     "expired"});
             }
             Memory fresh;
             fresh.desk = std::move(m.desk);
@@ -308,8 +311,8 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
             if (m.code == Code::no_node &&
                 !ctx.options.mutations.has(ZkRecipeMutation::no_recheck_after_exists)) {
                 work.notes.push_back(
-                    {"finds that the znode to watch is already gone, so it lists the znodes "
-                     "again"});
+                    {"[watched_znode_gone] finds that the znode to watch is already gone, so it "
+                     "lists the znodes again"});
                 s.memory.must_list = true;
             }
             return;
@@ -338,7 +341,9 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     }
     if (own != names.end() && m.own.empty()) {
         work.notes.push_back(
-            {"finds its znode {}, which was created although the reply was lost", number_of(*own)});
+            {"[finds_own_znode] finds its znode {number}, which was created although the reply was "
+             "lost",
+             number_of(*own)});
         m.own = *own;
     } else if (own == names.end()) {
         // The znode is not created yet, or it was deleted, for example by this node's own
@@ -369,7 +374,9 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     if (smallest == m.own || claims) {
         if (!acted) {
             work.notes.push_back(
-                {"becomes leader because its number {} is the smallest", number_of(smallest)});
+                {"[leads_with_smallest_znode] becomes leader because its number {number} is the "
+                 "smallest",
+                 number_of(smallest)});
         }
         m.acts = true;
         m.leader = ctx.self;

@@ -33,19 +33,24 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
                                   Effects& effects) {
     // 1. Refuse the vote if the candidate's term is stale (5.1).
     if (m.term < s.disk.current_term) {
-        effects.note("refuses because the request's term {} is older than its own term {}", m.term,
-                     s.disk.current_term);
+        effects.note(
+            "[refuses_vote_stale_term] refuses because the request's term {term} is older than its "
+            "own term {own_term}",
+            m.term, s.disk.current_term);
         return false;
     }
     // 2. Grant the vote only if no other candidate got it in this term (5.2), and only if the
     // candidate's log is at least as up-to-date as this node's log (5.4.1).
     if (s.disk.voted_for != no_node && s.disk.voted_for != from && !Bug::double_vote(ctx)) {
-        effects.note("refuses because its vote in term {} went to node {}", m.term,
-                     s.disk.voted_for);
+        effects.note(
+            "[refuses_vote_already_voted] refuses because its vote in term {term} went to node "
+            "{voted_for:node}",
+            m.term, s.disk.voted_for);
         return false;
     }
     if (!accepts_log(ctx.options, m.last_log, P::last_log(s))) {
-        effects.note("refuses because the candidate's log is behind its own");
+        effects.note(
+            "[refuses_vote_log_behind] refuses because the candidate's log is behind its own");
         return false;
     }
     if (s.disk.voted_for != from) {
@@ -56,7 +61,8 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
     // log could keep the other nodes from running for election.
     await_leader(s, ctx, effects);
     Extensions::cancel_pre_vote(s, effects);
-    effects.note("grants its vote in term {} to node {}", m.term, from);
+    effects.note("[grants_vote] grants its vote in term {term} to node {candidate:node}", m.term,
+                 from);
     return true;
 }
 
@@ -84,7 +90,7 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
                                      Effects& effects) {
     // 1. Reject the leader if its term is stale (5.1). Otherwise follow it.
     if (m.term < s.disk.current_term && !Bug::two_term_variables(s, ctx, from, m.term, effects)) {
-        effects.note("rejects a leader with the stale term {}", m.term);
+        effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}", m.term);
         return false;
     }
     Bug::vote_cleared_by_leader(s, ctx);
@@ -122,7 +128,7 @@ void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, cons
 
 template <class P>
 void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effects& effects) {
-    effects.note("adopts the newer term {}", term);
+    effects.note("[adopts_term] adopts the newer term {term}", term);
     if (s.memory.role == Role::leader) {
         stop_heartbeats(ctx, effects);
         await_leader(s, ctx, effects);  // A leader has no election timeout, so it needs one now.
@@ -201,7 +207,8 @@ void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects&
     if (Extensions::handle_election_timeout(s, ctx, effects)) {
         return;
     }
-    effects.note("has not heard from a leader in time, so it runs for election");
+    effects.note(
+        "[runs_for_election] has not heard from a leader in time, so it runs for election");
     become_candidate(s, ctx, effects);
 }
 
@@ -254,7 +261,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRe
                          Effects& effects) {
     const bool is_current = m.term == s.disk.current_term || Bug::stale_grants_counted(ctx);
     if (s.memory.role != Role::candidate || !is_current) {
-        effects.note("ignores an answer that comes too late to matter");
+        effects.note("[ignores_late_answer] ignores an answer that comes too late to matter");
         return;
     }
     s.memory.answered.insert(from);
@@ -263,8 +270,8 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRe
     }
     Bug::answers_counted(s, ctx, from);
     s.memory.votes.insert(from);  // The votes are a set, so a duplicated reply counts once.
-    effects.note("has {} of {} votes", static_cast<std::int64_t>(s.memory.votes.size()),
-                 P::voter_count(s, ctx));
+    effects.note("[counts_votes] has {votes} of {voters} votes",
+                 static_cast<std::int64_t>(s.memory.votes.size()), P::voter_count(s, ctx));
     if (P::is_quorum(s, ctx, s.memory.votes)) {
         become_leader(s, ctx, effects);
     }
@@ -279,7 +286,7 @@ void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effec
     s.memory.leader = ctx.self;
     effects.cancel_timer(Timer::election);
     stop_retries(ctx, effects);
-    effects.note("leads term {}", s.disk.current_term);
+    effects.note("[leads_term] leads term {term}", s.disk.current_term);
     Extensions::on_become_leader(s, ctx, effects);
     P::on_elected(s, ctx, effects);
     send_heartbeats(s, ctx, effects);

@@ -34,8 +34,10 @@ struct RaftExtensions : RaftMessages {
                                       Effects& effects) {
         if constexpr (std::same_as<Kind, VoteRequest>) {
             if (ctx.options.extensions.withholds_votes() && withholds_vote(s, ctx, m.term)) {
-                effects.note("ignores the request from node {} because there is still a leader",
-                             from);
+                effects.note(
+                    "[ignores_vote_request] ignores the request from node {candidate:node} because "
+                    "there is still a leader",
+                    from);
                 Vendor::forget_campaigning_leader(s, ctx, from);
                 return true;
             }
@@ -207,8 +209,10 @@ struct RaftExtensions : RaftMessages {
         ext.rounds = {};
         const std::int64_t unanswered = ext.reads.waiting + ext.reads.queued;
         if (unanswered > 0) {
-            effects.note("leaves {} reads unanswered because it is no longer the leader",
-                         unanswered);
+            effects.note(
+                "[abandons_reads] leaves {count} reads unanswered because it is no longer the "
+                "leader",
+                unanswered);
             ext.reads.refused += unanswered;
             ext.reads.waiting = ext.reads.queued = 0;
         }
@@ -249,7 +253,9 @@ struct RaftExtensions : RaftMessages {
     // timer first expires one tick before the minimum election timeout. The node then withholds its
     // vote for one more tick, and sets the timer to the rest of the timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
-        effects.note("has not heard from its leader for an election timeout minus one tick");
+        effects.note(
+            "[leader_lease_expires] has not heard from its leader for an election timeout minus "
+            "one tick");
         s.memory.extensions.withholds_until = ctx.clock + ctx.options.tick;
         if (Election::has_election_timer(s, ctx)) {
             effects.set_timer(Timer::election, ctx.options.remaining_timer());
@@ -274,12 +280,14 @@ struct RaftExtensions : RaftMessages {
                                                  NodeId candidate, Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
         if (!P::can_grant_votes(ctx)) {
-            effects.note("refuses because it is not a voter");
+            effects.note("[refuses_vote_not_voter] refuses because it is not a voter");
             return false;
         }
         if (!options.priorities.empty() && options.priority(candidate) < target_priority(s, ctx)) {
-            effects.note("refuses because the priority of node {} is below {}", candidate,
-                         target_priority(s, ctx));
+            effects.note(
+                "[refuses_vote_low_priority] refuses because the priority of node {candidate:node} "
+                "is below {required}",
+                candidate, target_priority(s, ctx));
             return false;
         }
         return true;
@@ -305,8 +313,10 @@ struct RaftExtensions : RaftMessages {
             return false;
         }
         if (own < target) {
-            effects.note("does not run for election because its priority {} is below {}", own,
-                         target);
+            effects.note(
+                "[priority_too_low] does not run for election because its priority {priority} is "
+                "below {required}",
+                own, target);
         }
         s.memory.leader = no_node;
         Election::await_leader(s, ctx, effects);
@@ -318,7 +328,9 @@ struct RaftExtensions : RaftMessages {
     // The node becomes a pre-candidate. It asks whether the others would vote for it in the next
     // term, but does not increment its term yet.
     EL_COLD static void start_pre_vote(State& s, const Context& ctx, Effects& effects) {
-        effects.note("has not heard from a leader in time, so it asks who would vote for it");
+        effects.note(
+            "[starts_pre_vote] has not heard from a leader in time, so it asks who would vote for "
+            "it");
         if (s.memory.role == Role::candidate) {
             effects.cancel_timer(Timer::retry);
         }
@@ -369,22 +381,33 @@ struct RaftExtensions : RaftMessages {
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
                            Effects& effects) {
         if (Bug::prevote_ignores_lower_term(s, ctx, m.next_term)) {
-            return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
+            return effects.note(
+                "[ignores_stale_pre_vote] ignores a PreVote request for the stale term {term}",
+                m.next_term);
         }
         Vendor::forget_campaigning_leader(s, ctx, from);
         bool granted = false;
         const bool voted_for_another = m.next_term == s.disk.current_term &&
                                        s.disk.voted_for != no_node && s.disk.voted_for != from;
         if (has_live_leader(s, ctx)) {
-            effects.note("would not vote for node {} because there is still a leader", from);
+            effects.note(
+                "[refuses_pre_vote_has_leader] would not vote for node {candidate:node} because "
+                "there is still a leader",
+                from);
         } else if (m.next_term < s.disk.current_term || voted_for_another) {
-            effects.note("would not vote for node {} in term {}", from, m.next_term);
+            effects.note(
+                "[refuses_pre_vote_term] would not vote for node {candidate:node} in term {term}",
+                from, m.next_term);
         } else if (!Election::accepts_log(ctx.options, m.last_log, P::last_log(s)) &&
                    !Bug::prevote_without_log_check(ctx)) {
-            effects.note("would not vote for node {}, whose log is behind its own", from);
+            effects.note(
+                "[refuses_pre_vote_log_behind] would not vote for node {candidate:node}, whose log "
+                "is behind its own",
+                from);
         } else if (allow_vote(s, ctx, from, effects)) {
             granted = true;
-            effects.note("would vote for node {} in term {}", from, m.next_term);
+            effects.note("[grants_pre_vote] would vote for node {candidate:node} in term {term}",
+                         from, m.next_term);
         }
         effects.send(from, PreVoteReply{s.disk.current_term, m.next_term, granted});
     }
@@ -399,7 +422,8 @@ struct RaftExtensions : RaftMessages {
             return end_pre_vote(s, effects);
         }
         if (Bug::prevote_ignores_lower_term(s, ctx, m.term)) {
-            return effects.note("ignores an answer from the stale term {}", m.term);
+            return effects.note(
+                "[ignores_stale_answer] ignores an answer from the stale term {term}", m.term);
         }
         s.memory.answered.insert(from);
         if (!m.granted) {
@@ -407,8 +431,10 @@ struct RaftExtensions : RaftMessages {
         }
         s.memory.votes.insert(from);
         if (P::is_quorum(s, ctx, s.memory.votes)) {
-            effects.note("learns that {} of {} would vote for it, so it runs for election",
-                         static_cast<std::int64_t>(s.memory.votes.size()), P::voter_count(s, ctx));
+            effects.note(
+                "[wins_pre_vote] learns that {votes} of {voters} would vote for it, so it runs for "
+                "election",
+                static_cast<std::int64_t>(s.memory.votes.size()), P::voter_count(s, ctx));
             Election::become_candidate(s, ctx, effects);
         }
     }
@@ -419,7 +445,9 @@ struct RaftExtensions : RaftMessages {
     // since the previous check.
     EL_COLD static void check_quorum(State& s, const Context& ctx, Effects& effects) {
         if (!P::is_quorum(s, ctx, s.memory.answered)) {
-            effects.note("steps down because no quorum has answered within the quorum timeout");
+            effects.note(
+                "[steps_down_without_quorum] steps down because no quorum has answered within the "
+                "quorum timeout");
             return Election::step_down(s, ctx, effects);
         }
         s.memory.answered.clear();
@@ -455,18 +483,21 @@ struct RaftExtensions : RaftMessages {
                    Effects& effects) {
         auto& ext = s.memory.extensions;
         if (s.memory.role != Role::leader) {
-            return effects.note("cannot hand over because it is not the leader");
+            return effects.note(
+                "[refuses_handover_not_leader] cannot hand over because it is not the leader");
         }
         if (command.to == ctx.self) {  // As in etcd, this cancels a transfer in progress.
             return on(s, ctx, CancelTransfer{}, effects);
         }
         if (command.to < 1 || command.to > ctx.members || !P::may_campaign(s, ctx, command.to)) {
-            return effects.note("cannot hand over to node {}", command.to);
+            return effects.note("[refuses_handover_target] cannot hand over to node {target:node}",
+                                command.to);
         }
         if (ext.transfer_to == command.to) {
-            return effects.note("is already handing over to node {}", command.to);
+            return effects.note(
+                "[already_handing_over] is already handing over to node {target:node}", command.to);
         }
-        effects.note("hands over to node {}", command.to);
+        effects.note("[hands_over] hands over to node {target:node}", command.to);
         if (ext.transfer_to == no_node) {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
@@ -482,16 +513,18 @@ struct RaftExtensions : RaftMessages {
 
     static void on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
         if (s.memory.extensions.transfer_to == no_node) {
-            return effects.note("has no handover to cancel");
+            return effects.note("[has_no_handover] has no handover to cancel");
         }
-        effects.note("cancels the handover to node {} as requested",
+        effects.note("[cancels_handover] cancels the handover to node {target:node} as requested",
                      s.memory.extensions.transfer_to);
         end_transfer(s, effects);
     }
 
     static void on_transfer_timeout(State& s, Effects& effects) {
-        effects.note("aborts the handover to node {} because it is taking too long",
-                     s.memory.extensions.transfer_to);
+        effects.note(
+            "[aborts_handover] aborts the handover to node {target:node} because it is taking too "
+            "long",
+            s.memory.extensions.transfer_to);
         end_transfer(s, effects);
     }
 
@@ -506,9 +539,10 @@ struct RaftExtensions : RaftMessages {
                            Effects& effects) {
         if (m.term < s.disk.current_term || s.memory.role == Role::leader ||
             !P::may_campaign(s, ctx, ctx.self)) {
-            return effects.note("does not take over from node {}", from);
+            return effects.note("[refuses_takeover] does not take over from node {leader:node}",
+                                from);
         }
-        effects.note("runs for election to take over from node {}", from);
+        effects.note("[takes_over] runs for election to take over from node {leader:node}", from);
         cancel_pre_vote(s, effects);
         Election::become_candidate(s, ctx, effects, /*by_transfer=*/true);
     }
@@ -527,19 +561,25 @@ struct RaftExtensions : RaftMessages {
     static void on(State& s, const Context& ctx, const Read&, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (s.memory.role != Role::leader || ext.transfer_to != no_node) {
-            effects.note(s.memory.role == Role::leader
-                             ? "refuses the read because it is handing over"
-                             : "refuses the read because it is not the leader");
+            effects.note(
+                s.memory.role == Role::leader
+                    ? Note("[refuses_read_handover] refuses the read because it is handing over")
+                    : Note("[refuses_read_not_leader] refuses the read because it is not the "
+                           "leader"));
             ++ext.reads.refused;
             return;
         }
         if (ctx.options.extensions.reads == ReadPolicy::unchecked && P::may_read(s, ctx)) {
-            effects.note("answers the read in term {} without checking that it still leads",
-                         s.disk.current_term);
+            effects.note(
+                "[answers_read_unchecked] answers the read in term {term} without checking that it "
+                "still leads",
+                s.disk.current_term);
             ++ext.reads.answered;
         } else if (ext.leased && ctx.clock < ext.lease_until) {
-            effects.note("answers the read in term {} because its lease lasts another {} us",
-                         s.disk.current_term, (ext.lease_until - ctx.clock).ns / 1000);
+            effects.note(
+                "[answers_read_by_lease] answers the read in term {term} because its lease lasts "
+                "another {remaining_us} us",
+                s.disk.current_term, (ext.lease_until - ctx.clock).ns / 1000);
             ++ext.reads.answered;
         } else {
             confirm_read(s, ctx, effects);
@@ -551,11 +591,13 @@ struct RaftExtensions : RaftMessages {
     static void confirm_read(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (ext.rounds.open != 0) {
-            effects.note("delays the read until the next round of heartbeats");
+            effects.note(
+                "[delays_read_for_next_round] delays the read until the next round of heartbeats");
             ++ext.reads.queued;
             return;
         }
-        effects.note("delays the read until a quorum confirms that it leads");
+        effects.note(
+            "[delays_read_for_quorum] delays the read until a quorum confirms that it leads");
         ++ext.reads.waiting;
         send_round(s, ctx, effects);
     }
@@ -588,7 +630,8 @@ struct RaftExtensions : RaftMessages {
         }
         if (ext.reads.waiting > 0) {
             effects.note(
-                "answers the queued reads ({} in all) because a quorum has confirmed term {}",
+                "[answers_queued_reads] answers the queued reads ({count} in all) because a quorum "
+                "has confirmed term {term}",
                 ext.reads.waiting, s.disk.current_term);
             ext.reads.answered += ext.reads.waiting;
         }
@@ -601,7 +644,8 @@ struct RaftExtensions : RaftMessages {
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
                            Effects& effects) {
         if (m.term < s.disk.current_term) {
-            effects.note("rejects a leader with the stale term {}", m.term);
+            effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
+                         m.term);
             // The reply carries round 0. The sender may lead a newer term by now, and it would
             // mistake the old number for a round of that term, because each term counts from 1.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});

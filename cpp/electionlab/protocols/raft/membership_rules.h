@@ -101,7 +101,10 @@ void RaftLog::on(State& s, const Context& ctx, const RemoveMember& command, Effe
 void RaftLog::change_single_member(State& s, const Context& ctx, NodeId node,
                                    Nodes Configuration::* into, Effects& effects) {
     if (node < 1 || node > ctx.members) {
-        return effects.note("refuses the change because there is no node {}", node);
+        return effects.note(
+            "[refuses_change_unknown_node] refuses the change because there is no node "
+            "{member:node}",
+            node);
     }
     Configuration members{.voters = configuration(s).voters, .learners = configuration(s).learners};
     members.voters.erase(node);
@@ -120,7 +123,10 @@ void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effe
         highest = node;
     });
     if (highest > ctx.members) {
-        return effects.note("refuses the change because there is no node {}", highest);
+        return effects.note(
+            "[refuses_change_unknown_node] refuses the change because there is no node "
+            "{member:node}",
+            highest);
     }
     begin_change(s, ctx, {members, !Bug::no_joint_consensus(ctx)}, effects);
 }
@@ -135,22 +141,28 @@ void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& ch
         has_candidate |= node <= ctx.members && ctx.options.extensions.may_lead(node);
     });
     if (!leads(s)) {
-        effects.note("refuses the change because it is not the leader");
+        effects.note("[refuses_change_not_leader] refuses the change because it is not the leader");
     } else if (s.memory.extensions.transfer_to != no_node) {
-        effects.note("refuses the change because it is handing over");
+        effects.note("[refuses_change_handover] refuses the change because it is handing over");
     } else if (has_uncommitted_configuration(s, ctx) || configuration(s).is_joint() ||
                (has_pending_change && !has_committed_in_term(s))) {
-        effects.note("refuses the change because another one is in progress");
+        effects.note(
+            "[refuses_change_in_progress] refuses the change because another one is in progress");
     } else if (!has_candidate) {
-        effects.note("refuses the change because no voter could lead afterwards");
+        effects.note(
+            "[refuses_change_no_leader_left] refuses the change because no voter could lead "
+            "afterwards");
     } else if (change.members.voters != configuration(s).voters &&
                ctx.options.extensions.quorum.kind != Quorum::Kind::majority) {
-        effects.note("refuses the change because voters can only change with majority quorums");
+        effects.note(
+            "[refuses_change_quorum] refuses the change because voters can only change with "
+            "majority quorums");
     } else {
         if (has_pending_change) {
-            effects.note("answers that the change is replaced by a newer one");
+            effects.note(
+                "[answers_change_replaced] answers that the change is replaced by a newer one");
         }
-        effects.note("accepts the change");
+        effects.note("[accepts_change] accepts the change");
         s.memory.change = change;
     }
 }
@@ -199,11 +211,12 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     }
     const bool is_committed = latest_membership(s).index <= s.memory.commit_index;
     if (is_committed && s.memory.change.members == configuration(s)) {
-        effects.note("answers that the change is applied as entry {}", latest_membership(s).index);
+        effects.note("[answers_change_applied] answers that the change is applied as entry {index}",
+                     latest_membership(s).index);
         s.memory.change = {};
     }
     if (is_committed && !configuration(s).has_voter(ctx.self) && !Bug::removed_leader_stays(ctx)) {
-        effects.note("steps down because it is no longer a voter");
+        effects.note("[steps_down_not_voter] steps down because it is no longer a voter");
         Election::step_down(s, ctx, effects);
         return false;
     }
@@ -217,9 +230,12 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
             s.memory.answered.insert(node);
         }
     });
-    effects.note(next.is_joint() ? "appends a joint configuration as entry {}"
-                                 : "appends a new configuration as entry {}",
-                 s.disk.log.last_index() + 1);
+    effects.note(
+        next.is_joint()
+            ? Note("[appends_joint_configuration] appends a joint configuration as entry {index}",
+                   s.disk.log.last_index() + 1)
+            : Note("[appends_configuration] appends a new configuration as entry {index}",
+                   s.disk.log.last_index() + 1));
     replicate(s, ctx, {.term = s.disk.current_term, .members = next}, effects);
     return true;
 }
@@ -255,7 +271,8 @@ void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
     const NodeId target = s.memory.extensions.transfer_to;
     if (s.memory.progress[target - 1].match_index < s.disk.log.last_index() &&
         !Bug::transfer_without_catch_up(ctx)) {
-        effects.note("first brings node {} up to date", target);
+        effects.note("[updates_handover_target] first brings node {target:node} up to date",
+                     target);
         return send_entries(s, ctx, target, effects);
     }
     effects.send(target, TimeoutNow{s.disk.current_term});
@@ -264,7 +281,7 @@ void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
 // Unlike a leadership transfer, a resignation makes the leader step down at once (Kafka's KIP-595).
 void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) {
     if (!leads(s)) {
-        return effects.note("cannot resign because it is not the leader");
+        return effects.note("[refuses_to_resign] cannot resign because it is not the leader");
     }
     std::vector<NodeId> successors;
     const auto is_ahead = [&](NodeId a, NodeId b) {
@@ -277,7 +294,7 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
             successors.insert(place, node);
         }
     });
-    effects.note("resigns and names its successors, the most up-to-date first");
+    effects.note("[names_successors] resigns and names its successors, the most up-to-date first");
     followers(s, ctx).for_each(
         [&](NodeId node) { effects.send(node, Resignation{s.disk.current_term, successors}); });
     Election::step_down(s, ctx, effects);
@@ -299,7 +316,8 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m
     Duration wait{};
     for (std::size_t i = 0; i < m.successors.size() && wait < limit; ++i) {
         if (m.successors[i] == ctx.self && may_campaign(s, ctx, ctx.self)) {
-            effects.note("is successor number {} of node {}", static_cast<Index>(i + 1), from);
+            effects.note("[is_successor] is successor number {rank} of node {leader:node}",
+                         static_cast<Index>(i + 1), from);
             effects.set_timer(RaftTimer::election, TimerSpec::fixed(wait));
         }
         wait = std::max(wait * 2, ctx.options.successor_backoff);

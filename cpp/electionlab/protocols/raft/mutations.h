@@ -111,8 +111,10 @@ struct RaftBugs {
         if (s.memory.leader != no_node || !ctx.options.has(RaftMutation::two_term_variables)) {
             return false;
         }
-        effects.note("goes back to term {} because it has not followed a leader in a newer term",
-                     term);
+        effects.note(
+            "[reverts_term] goes back to term {term} because it has not followed a leader in a "
+            "newer term",
+            term);
         s.disk.current_term = term;
         s.disk.voted_for = leader;
         return true;

@@ -95,8 +95,9 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
         advance_leader(s, ctx, effects);
     }
     if (s.memory.extensions.reads.answered > reads) {
-        effects.note("returns the state at entry {} to the readers ({} in all)",
-                     s.memory.commit_index, s.memory.extensions.reads.answered - reads);
+        effects.note(
+            "[returns_state] returns the state at entry {index} to the readers ({count} in all)",
+            s.memory.commit_index, s.memory.extensions.reads.answered - reads);
     }
     if (const Index threshold = ctx.options.snapshot_threshold;
         threshold > 0 && s.memory.commit_index - threshold >= s.disk.snapshot_index) {
@@ -146,7 +147,7 @@ void RaftLog::clear_unused_fields(State& s, const Context& ctx) {
 
 void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
     if (!configuration(s).has_member(ctx.self)) {
-        effects.note("waits to be added to the cluster");
+        effects.note("[waits_to_join] waits to be added to the cluster");
         Extensions::on_process_start(ctx, effects);
         return Election::await_leader(s, ctx, effects);
     }
@@ -169,7 +170,8 @@ void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
 void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (has_lost_disk(s.disk)) {
         Extensions::on_process_start(ctx, effects);  // The process runs, although Raft does not.
-        return effects.note("has lost its disk, so it stays silent and must be replaced");
+        return effects.note(
+            "[lost_disk] has lost its disk, so it stays silent and must be replaced");
     }
     s.memory.commit_index = std::max(s.disk.snapshot_index, s.disk.committed_configuration);
     Election::on_restart(s, ctx, effects);
@@ -189,7 +191,9 @@ void RaftLog::on_timer(State& s, const Context& ctx, Timer timer, Effects& effec
 void RaftLog::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                          Effects& effects) {
     if (has_lost_disk(s.disk)) {
-        return effects.note("ignores node {} because it has lost its own disk", from);
+        return effects.note(
+            "[ignores_after_lost_disk] ignores node {sender:node} because it has lost its own disk",
+            from);
     }
     run_handler(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });
 }
@@ -201,7 +205,10 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const VersionedPreVo
         return Extensions::on(s, ctx, from, m.request, effects);
     }
     RaftVendorRules<RaftLog>::forget_campaigning_leader(s, ctx, from);
-    effects.note("would not vote for node {}, which runs version {}", from, m.version);
+    effects.note(
+        "[refuses_pre_vote_version] would not vote for node {candidate:node}, which runs version "
+        "{version}",
+        from, m.version);
     effects.send(from, PreVoteReply{s.disk.current_term, m.request.next_term, false});
 }
 

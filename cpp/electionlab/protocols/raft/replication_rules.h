@@ -26,8 +26,10 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
     const bool matches = entry_id(s, previous) == m.previous || previous < s.disk.snapshot_index ||
                          Bug::no_consistency_check(ctx);
     if (previous > last || !matches) {
-        effects.note("rejects the entries because it has no entry {} from term {}", previous,
-                     m.previous.term);
+        effects.note(
+            "[rejects_entries] rejects the entries because it has no entry {index} from term "
+            "{term}",
+            previous, m.previous.term);
         return effects.send(from, AppendReply{m.term, false, retry_index(s, previous), m.round});
     }
     // 3. and 4. Delete the conflicting entries, and append the new ones (5.3).
@@ -54,7 +56,7 @@ auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m
     }
     Bug::truncate_on_stale_append(s, ctx, index, effects);
     if (s.disk.log != before) {
-        effects.note("stores the entries up to index {}", index);
+        effects.note("[stores_entries] stores the entries up to index {index}", index);
         if (!Bug::entries_not_persisted(ctx)) {
             effects.persist();
         }
@@ -87,7 +89,7 @@ void RaftLog::truncate(State& s, const Context& ctx, Index last, Effects& effect
     if (last >= s.disk.log.last_index()) {
         return;
     }
-    effects.note("discards its entries from index {} on", last + 1);
+    effects.note("[discards_entries] discards its entries from index {index} on", last + 1);
     s.disk.log.truncate(last);
     auto& all = s.disk.configurations;
     while (all.size() > 1 && all.back().index > last && !Bug::configuration_not_rolled_back(ctx)) {
@@ -102,7 +104,7 @@ void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects
     if (index <= s.memory.commit_index) {
         return;
     }
-    effects.note("commits and applies the entries up to index {}", index);
+    effects.note("[commits_entries] commits and applies the entries up to index {index}", index);
     answer_clients(s, index, "answers that the value {} is applied as entry {}", effects);
     s.memory.commit_index = index;
     const Index committed = membership_at(s, index).index;
@@ -121,20 +123,25 @@ void RaftLog::on_elected(State& s, const Context& ctx, Effects& effects) {
     if (!Bug::no_noop(ctx)) {
         append(s, {.term = s.disk.current_term});
         effects.persist();
-        effects.note("appends a no-op as entry {}", s.disk.log.last_index());
+        effects.note("[appends_no_op] appends a no-op as entry {index}", s.disk.log.last_index());
     }
 }
 
 // The leader appends a client's command to its log, and replicates it (5.3).
 void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& effects) {
     if (!leads(s)) {
-        return effects.note("refuses the value {} because it is not the leader", command.value);
+        return effects.note(
+            "[refuses_value_not_leader] refuses the value {value} because it is not the leader",
+            command.value);
     }
     // New entries could keep the target of a leadership transfer from catching up (thesis, 3.10).
     if (s.memory.extensions.transfer_to != no_node) {
-        return effects.note("refuses the value {} because it is handing over", command.value);
+        return effects.note(
+            "[refuses_value_handover] refuses the value {value} because it is handing over",
+            command.value);
     }
-    effects.note("appends the value {} as entry {}", command.value, s.disk.log.last_index() + 1);
+    effects.note("[appends_value] appends the value {value} as entry {index}", command.value,
+                 s.disk.log.last_index() + 1);
     replicate(s, ctx, {.term = s.disk.current_term, .value = command.value}, effects);
 }
 
@@ -229,7 +236,8 @@ void RaftLog::on_rejection(State& s, const Context& ctx, NodeId from, Index hint
     if (next <= s.disk.snapshot_index) {
         send_snapshot(s, from, next, effects);
     } else if (is_lower) {
-        effects.note("goes back to entry {} for node {}", next, from);
+        effects.note("[retries_earlier_entry] goes back to entry {index} for node {follower:node}",
+                     next, from);
         send_entries(s, ctx, from, effects);
     }
 }
@@ -282,7 +290,7 @@ void RaftLog::answer_clients(const State& s, Index last, const char* text, Effec
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
         ++index;
         if (entry_id(s, index).term == s.disk.current_term && s.disk.log.at(index).value) {
-            effects.note(text, *s.disk.log.at(index).value, index);
+            effects.note(format, *s.disk.log.at(index).value, index);
         }
     }
 }
@@ -299,7 +307,7 @@ void RaftLog::on_deposed(State& s, Effects& effects) {
     answer_clients(s, s.disk.log.last_index(),
                    "answers that the value {} in entry {} may or may not commit", effects);
     if (!s.memory.change.members.empty()) {
-        effects.note("answers that the change may or may not commit");
+        effects.note("[answers_change_unknown] answers that the change may or may not commit");
     }
     s.memory.progress.clear();
     s.memory.change = {};
@@ -313,7 +321,8 @@ void RaftLog::on_deposed(State& s, Effects& effects) {
 void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& effects) {
     const Index applied = std::min(s.memory.commit_index, s.disk.log.last_index());
     if (applied <= s.disk.snapshot_index) {
-        return effects.note("takes no snapshot because it has applied nothing new");
+        return effects.note(
+            "[skips_snapshot] takes no snapshot because it has applied nothing new");
     }
     Membership covered = membership_at(s, applied);
     Bug::snapshot_forgets_members(s, ctx, covered.members);
@@ -326,13 +335,17 @@ void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& eff
     s.disk.configurations = kept;
     s.disk.snapshot_index = applied;
     effects.persist();
-    effects.note("replaces the entries up to index {} with a snapshot", applied);
+    effects.note("[takes_snapshot] replaces the entries up to index {index} with a snapshot",
+                 applied);
 }
 
 // The leader sends its snapshot if a follower needs an entry that the snapshot has replaced (7).
 void RaftLog::send_snapshot(const State& s, NodeId to, Index needed, Effects& effects) {
     const Index covered = s.disk.snapshot_index;
-    effects.note("sends its snapshot because node {} needs the compacted entry {}", to, needed);
+    effects.note(
+        "[sends_snapshot] sends its snapshot because node {follower:node} needs the compacted "
+        "entry {index}",
+        to, needed);
     effects.send(to, InstallSnapshot{s.disk.current_term, s.disk.log.prefix(covered),
                                      membership_at(s, covered)});
 }
@@ -348,9 +361,11 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const InstallSnapsho
     const bool is_prefix =
         last <= s.memory.commit_index || entry_id(s, last).term == m.applied.back().term;
     if (is_prefix && !Bug::stale_snapshot_installed(ctx)) {
-        effects.note("keeps its log, which already has the snapshot's last entry {}", last);
+        effects.note(
+            "[keeps_log] keeps its log, which already has the snapshot's last entry {index}", last);
     } else {
-        effects.note("replaces its log with the snapshot up to index {}", last);
+        effects.note("[installs_snapshot] replaces its log with the snapshot up to index {index}",
+                     last);
         Membership covered = m.configuration;
         Bug::install_ignores_members(s, ctx, covered.members);
         s.disk.log = m.applied;

@@ -49,7 +49,9 @@ struct RaftVendorRules : RaftMessages {
         if (s.memory.role == Role::leader && s.memory.extensions.transfer_to == no_node &&
             options.priority(follower) > options.priority(ctx.self) &&
             P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
-            effects.note("sees that node {} has a higher priority", follower);
+            effects.note(
+                "[sees_higher_priority] sees that node {follower:node} has a higher priority",
+                follower);
             Extensions::on(s, ctx, TransferLeadership{follower}, effects);
         }
     }
@@ -66,7 +68,8 @@ struct RaftVendorRules : RaftMessages {
     // The failure detector's pings are not simulated, only the replies to them. The detector knows
     // nothing about Raft, so its replies carry term 0, which no leader ever has.
     EL_COLD static void announce_alive(State& s, const Context& ctx, Effects& effects) {
-        effects.note("tells the failure detectors that its process is alive");
+        effects.note(
+            "[reports_process_alive] tells the failure detectors that its process is alive");
         effects.broadcast(HeartbeatReply{0});
         if (s.memory.role == Role::leader) {
             return Election::send_heartbeats(s, ctx, effects);
@@ -78,7 +81,10 @@ struct RaftVendorRules : RaftMessages {
     // leader or follower, although it may be neither.
     static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
         if (from == s.memory.leader) {
-            effects.note("keeps following node {} because its process is alive", from);
+            effects.note(
+                "[leader_process_alive] keeps following node {leader:node} because its process is "
+                "alive",
+                from);
             Election::follow(s, ctx, from, effects);
         } else if (ctx.options.extensions.check_quorum) {
             Extensions::mark_active(s, ctx, from);

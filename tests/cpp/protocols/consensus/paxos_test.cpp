@@ -32,8 +32,16 @@ bool only(PaxosNode& node, NodeId to, const Kind& message) {
            sent[0].second == message;
 }
 
-bool is_told(const Story& s, const std::string& text) {
-    return s.trace_text().find(text) != std::string::npos;
+// Whether a node has written the note `id` about this value.
+bool has_note(const Story& s, const char* id, std::int64_t value) {
+    const Trace& trace = s->trace();
+    for (std::size_t i = 0; i < trace.size(); ++i) {
+        const Value row = trace.entry(trace.row(i));
+        if (row["note"] == Value(id) && row["fields"]["value"] == Value(value)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 std::vector<std::string> broken(const Story& s) {
@@ -426,7 +434,7 @@ TEST_CASE("paxos: a later proposer finds the chosen value although nobody learne
     s.until(2000);
     CHECK(s.leader_of(3) == 1);
     CHECK(s.leader_of(2) == 1);
-    CHECK(is_told(s, "must propose 1, which was accepted before"));
+    CHECK(has_note(s, "proposes_accepted_value", 1));
     s.restart(1);
     s.until(3000);
     CHECK(s.all_follow(1));

@@ -1,0 +1,80 @@
+#include "electionlab/node/note.h"
+
+#include <utility>
+
+#include "electionlab/core/inlining.h"
+
+namespace electionlab {
+namespace {
+
+// The functions below need no checks, because the compiler has checked every format.
+const char* sentence_of(const char* format) {
+    return *format == '[' ? detail::end_of_name(format + 1) + 2 : format;
+}
+
+struct NoteField {
+    std::string_view name;
+    bool is_node = false;
+    std::int64_t value = 0;
+};
+
+}  // namespace
+
+std::string_view Note::id() const {
+    return *format == '[' ? std::string_view(format + 1, detail::end_of_name(format + 1))
+                          : "free_text";
+}
+
+std::string Note::sentence() const {
+    std::string out;
+    const std::int64_t* value = values;
+    for (const char* at = sentence_of(format); *at != '\0'; ++at) {
+        if (*at != '{' || *++at == '{') {
+            out += *at;
+        } else {
+            out += std::to_string(*value++);
+            at += std::string_view(at).find('}');
+        }
+    }
+    return out;
+}
+
+EL_SMALL void Note::add_to(Value::Dict& row) const {
+    NoteField fields[2];
+    std::size_t count = 0;
+    for (const char* at = format; *at != '\0'; ++at) {
+        if (*at == '{' && *++at != '{') {
+            const char* const end = detail::end_of_name(at);
+            fields[count] = {std::string_view(at, end), *end == ':', values[count]};
+            ++count;
+        }
+    }
+    if (count == 2 && fields[1].name < fields[0].name) {
+        std::swap(fields[0], fields[1]);
+    }
+    Value::Dict named;
+    Value::List nodes;
+    for (std::size_t i = 0; i < count; ++i) {
+        named.emplace_back(fields[i].name, fields[i].value);
+        if (fields[i].is_node) {
+            nodes.emplace_back(fields[i].name);
+        }
+    }
+    row.emplace_back("note", id());
+    if (!named.empty()) {
+        row.emplace_back("fields", std::move(named));
+    }
+    if (!nodes.empty()) {
+        row.emplace_back("node_fields", std::move(nodes));
+    }
+}
+
+std::string free_text_format(std::string_view text) {
+    std::string format = "[free_text] ";
+    for (const char c : text) {
+        format.append(c == '{' ? 2 : 1, c);
+    }
+    return format;
+}
+
+}  // namespace electionlab
