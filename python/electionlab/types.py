@@ -12,7 +12,7 @@ from electionlab.cluster.outcomes import LogEntry
 from electionlab.conformance.run import Conformance
 from electionlab.logs.roles import RealLeader
 from electionlab.traces.observed import ObservedTrace
-from electionlab.traces.trace import TraceError
+from electionlab.traces.trace import Note, TraceError
 
 __all__ = [
     "Advice",
@@ -24,6 +24,7 @@ __all__ = [
     "Metrics",
     "NoLeader",
     "Node",
+    "Note",
     "ObservedTrace",
     "PendingEvent",
     "RealLeader",

@@ -165,6 +165,21 @@ bool Story::all_follow(NodeId leader) const {
     return all;
 }
 
+bool Story::has_note(const char* id, const Dict& fields) const {
+    const Trace& trace = cluster_->trace();
+    for (std::size_t i = 0; i < trace.size(); ++i) {
+        const Value row = trace.entry(trace.row(i));
+        bool matches = row["note"] == Value(id);
+        for (const auto& [name, value] : fields) {
+            matches = matches && row["fields"][name] == value;
+        }
+        if (matches) {
+            return true;
+        }
+    }
+    return false;
+}
+
 std::string Story::trace_text() const {
     std::string out;
     const Trace& trace = cluster_->trace();

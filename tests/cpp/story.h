@@ -115,6 +115,8 @@ class Story {
     [[nodiscard]] std::vector<TraceRow> rows(RowKind kind) const;
     /// Whether `leader` is the only acting leader, and every live node follows it.
     [[nodiscard]] bool all_follow(NodeId leader) const;
+    /// Whether the trace has a note with this id, and with these values in the given fields.
+    [[nodiscard]] bool has_note(const char* id, const Dict& fields = {}) const;
     /// The whole trace as text, for a failure message.
     [[nodiscard]] std::string trace_text() const;
 

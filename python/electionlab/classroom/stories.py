@@ -209,9 +209,8 @@ def partition() -> Story:
     rows = _Rows(cluster)
     candidate = rows.find("timer", timer="election", epoch=2)
     rows.find("action", action="command", node=new)
-    # Skip the note that says that the read is waiting. The next note is the answer.
-    rows.find("note", node=new)
-    answer = rows.find("note", node=new)
+    rows.find("note", node=new, note="delays_read_for_quorum")
+    answer = rows.find("note", node=new, note="answers_queued_reads")
     down = rows.find("view", node=old, role="follower")
     return Story("Two leaders", cluster.trace, {
         f"Node {old} wins term 1, and then every node follows it.": split - 1,

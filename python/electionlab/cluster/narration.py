@@ -25,7 +25,6 @@ _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _NODE = re.compile(r"\b(node|leader|follows) (\d+)\b")
 _LIST = re.compile(r"\[(\d+(?:, \d+)*)\]")
 _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
-_SEND = re.compile(r"(?P<what>.* sends .*) to (?P<to>\S+(?: \d+)?)")
 
 
 def narrate(
@@ -57,14 +56,13 @@ def narrate(
         if not routine and _is_routine(trace, kinds, first, end):
             hidden += 1
             continue
-        step_lines = [
-            _with_names(lines[row], names or {})
+        rows = [
+            row
             for row in range(first, end)
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
-        for line in _merge_sends(step_lines):
-            # Blank out the time on an indented line, because it repeats the time of the event
-            # above.
+        for line in _merge_sends(trace, rows, lines, names or {}):
+            # An indented line repeats the time of the event above it, so blank that time out.
             detail = _DETAIL.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
@@ -92,28 +90,26 @@ def _is_follower(trace: Trace, row: int) -> bool:
     return str(trace.roles[trace.columns["role"][row]]) == "follower"
 
 
-def _merge_sends(lines: Iterable[str]) -> Iterator[str]:
-    """Merges consecutive lines that send the same message to different nodes into one line."""
-    what, receivers = "", list[str]()
+def _merge_sends(
+    trace: Trace, rows: Iterable[int], lines: list[str], names: Mapping[int, str]
+) -> Iterator[str]:
+    """Yields the lines of these rows, and merges those that send one message to several nodes."""
+    columns, send = trace.columns, trace.row_kinds.index("send")
 
-    def flush() -> Iterator[str]:
-        if receivers:
-            *others, last = receivers
-            yield f"{what} to {', '.join(others)} and {last}" if others else f"{what} to {last}"
-        receivers.clear()
+    def message(row: int) -> object:
+        if columns["kind"][row] != send:
+            return row
+        return columns["node"][row], columns["message_kind"][row], trace.message(row)
 
-    for line in lines:
-        send = _SEND.fullmatch(line)
-        if send is None or send["what"] != what:
-            yield from flush()
-        if send is None:
-            yield line
-        else:
-            what = send["what"]
-            receivers.append(send["to"].removeprefix("node ") if receivers else send["to"])
-            if len(receivers) == 2 and receivers[0].startswith("node "):
-                receivers[0] = "nodes " + receivers[0].removeprefix("node ")
-    yield from flush()
+    for _, group in itertools.groupby(rows, message):
+        same = list(group)
+        line = _with_names(lines[same[0]], names)
+        if len(same) > 1:
+            first, *others = (_with_names(f"node {columns['peer'][row]}", names) for row in same)
+            *middle, last = (other.removeprefix("node ") for other in others)
+            listed = ", ".join([first.replace("node ", "nodes "), *middle])
+            line = f"{line.removesuffix(first)}{listed} and {last}"
+        yield line
 
 
 def _with_names(line: str, names: Mapping[int, str]) -> str:

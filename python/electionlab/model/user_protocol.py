@@ -249,7 +249,10 @@ class NodeContext:
         return number, peer
 
     def note(self, text: str) -> None:
-        """Adds a note to the trace that explains why the node made a decision."""
+        """Adds a free-text note to the trace that explains why the node made a decision.
+
+        The text is neither saved nor hashed, so rewording it does not break saved traces.
+        """
         self._notes.append(str(text))
 
 

@@ -7,7 +7,6 @@ past answers.
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict, deque
 from typing import TYPE_CHECKING, Any
 
@@ -24,18 +23,36 @@ _COLUMNS = {
     "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
     "value": "Int64", "outcome": "str", "entry": "Int64",
 }  # fmt: skip
-_ASKED = re.compile(
-    r"(?:appends|accepts|delays|answers|refuses) the (?P<request>value|change|read)\b"
-    r"(?: (?P<value>-?\d+))?(?: as entry (?P<entry>\d+))?"
-)
-#: Maps the pattern of a note in the trace to an outcome. A matching note gives that outcome to the
-#: node's oldest unanswered request of that kind, or to `count` of them.
+#: A node writes one of these notes when it receives a request. Each id maps to the kind of request
+#: and to its outcome so far.
+_ASKED = {
+    "appends_value": ("value", "pending"),
+    "refuses_value_not_leader": ("value", "not leader"),
+    "refuses_value_handover": ("value", "refused"),
+    "accepts_change": ("change", "pending"),
+    "refuses_change_not_leader": ("change", "not leader"),
+    "refuses_change_handover": ("change", "refused"),
+    "refuses_change_in_progress": ("change", "refused"),
+    "refuses_change_no_leader_left": ("change", "refused"),
+    "refuses_change_quorum": ("change", "refused"),
+    "refuses_change_unknown_node": ("change", "refused"),
+    "answers_read_by_lease": ("read", "pending"),
+    "answers_read_unchecked": ("read", "pending"),
+    "delays_read_for_next_round": ("read", "pending"),
+    "delays_read_for_quorum": ("read", "pending"),
+    "refuses_read_not_leader": ("read", "not leader"),
+    "refuses_read_handover": ("read", "refused"),
+}
+#: Each of these notes gives an outcome to the node's oldest unanswered request of one kind, or to
+#: `count` of them.
 _ANSWERED = {
-    r"answers that the (?P<request>\w+) .*applied as entry (?P<entry>\d+)": "applied",
-    r"answers that the (?P<request>\w+) .*may or may not commit": "unknown",
-    r"answers that the (?P<request>change) is replaced": "refused",
-    r"returns the state at entry (?P<entry>\d+) to the readers \((?P<count>\d+)": "applied",
-    r"leaves (?P<count>\d+) reads unanswered": "not leader",
+    "answers_value_applied": ("value", "applied"),
+    "answers_value_unknown": ("value", "unknown"),
+    "answers_change_applied": ("change", "applied"),
+    "answers_change_unknown": ("change", "unknown"),
+    "answers_change_replaced": ("change", "refused"),
+    "returns_state": ("read", "applied"),
+    "abandons_reads": ("read", "not leader"),
 }
 
 
@@ -53,27 +70,25 @@ def answers(trace: Trace) -> pd.DataFrame:
     rows: list[dict[str, Any]] = []
     waiting: dict[int, dict[str, deque[dict[str, Any]]]] = defaultdict(lambda: defaultdict(deque))
     for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
-        node, now, text = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.text(int(i))
-        if crash[i]:
+        node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.note(int(i))
+        if note is None:  # a crash
             for queue in waiting.pop(node, {}).values():
                 for row in queue:
                     row["outcome"] = "unknown"
-        elif asked := _ASKED.match(text):
-            rows.append({"asked_ms": now, "node": node, "outcome": "pending", **_fields(asked)})
-            if text.startswith("refuses"):
-                outcome = "not leader" if text.endswith("not the leader") else "refused"
-                rows[-1].update(answered_ms=now, outcome=outcome)
+            continue
+        known = {"value": note.fields.get("value"), "entry": note.fields.get("index")}
+        known = {name: number for name, number in known.items() if number is not None}
+        if note.id in _ASKED:
+            request, outcome = _ASKED[note.id]
+            row = {"asked_ms": now, "node": node, "request": request, "outcome": outcome, **known}
+            rows.append(row)
+            if outcome == "pending":
+                waiting[node][request].append(row)
             else:
-                waiting[node][asked["request"]].append(rows[-1])
-        for pattern, outcome in _ANSWERED.items():
-            if answered := re.match(pattern, text):
-                fields = _fields(answered)
-                queue = waiting[node][fields.get("request", "read")]
-                for _ in range(min(fields.get("count", 1), len(queue))):
-                    queue.popleft().update(fields, answered_ms=now, outcome=outcome)
+                row["answered_ms"] = now
+        elif note.id in _ANSWERED:
+            request, outcome = _ANSWERED[note.id]
+            queue = waiting[node][request]
+            for _ in range(min(note.fields.get("count", 1), len(queue))):
+                queue.popleft().update(known, answered_ms=now, outcome=outcome)
     return pd.DataFrame(rows, columns=list(_COLUMNS), dtype=object).astype(_COLUMNS)
-
-
-def _fields(match: re.Match[str]) -> dict[str, Any]:
-    found = match.groupdict().items()
-    return {name: text if name == "request" else int(text) for name, text in found if text}

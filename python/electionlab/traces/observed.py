@@ -91,7 +91,8 @@ class _ObservedRows:
     def hash(self) -> str:
         digest = hashlib.sha256()
         for row in self.rows:
-            digest.update(json.dumps(row, sort_keys=True).encode() + b"\n")
+            data = {name: value for name, value in row.items() if name != "text"}
+            digest.update(json.dumps(data, sort_keys=True).encode() + b"\n")
         return digest.hexdigest()[:16]
 
     def message(self, row: int) -> Any:

@@ -6,6 +6,7 @@ line with a checksum. Loading replays the run and compares every row, so a loade
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 import html
 import json
@@ -20,7 +21,7 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import path_of
+from electionlab._util.validation import path_of, whole_number
 from electionlab.actions import Action
 from electionlab.traces import availability, client_history
 
@@ -40,6 +41,29 @@ _ACTIONS = _core.action_kinds
 
 class TraceError(ValueError):
     """A file is truncated, altered, not a trace, or in an unknown format version."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Note:
+    """Why a handler did what it did.
+
+    Programs should read `id` and `fields`. Those are stable, whereas `text` may be reworded.
+
+    Attributes:
+        step: The number of the event, as in ``Event.step``.
+        node: The node that wrote the note, or 0 if there is none.
+        id: A name such as "grants_vote". It is "free_text" if the note has only a sentence.
+        fields: Whole numbers by name, such as ``{"candidate": 2, "term": 3}``.
+        node_fields: The names of the fields that hold a node, such as ``("candidate",)``.
+        text: The sentence, such as "grants its vote in term 3 to node 2".
+    """
+
+    step: int
+    node: int
+    id: str
+    fields: dict[str, int]
+    node_fields: tuple[str, ...]
+    text: str = dataclasses.field(compare=False)
 
 
 @explained
@@ -118,11 +142,50 @@ class Trace:
         return None if done is None else Action(done)
 
     def text(self, row: int) -> str:
-        """Returns the text of a row, or "" if it has none.
-
-        The text is a node's reason for a decision, or the name of a violated invariant.
-        """
+        """Returns a row's note, violation or action in words, or an empty string."""
         return self._core.text(row)
+
+    def note(self, row: int) -> Note | None:
+        """Returns the note in a row, or None if the row's kind is not "note".
+
+        Raises:
+            IndexError: There is no such row.
+        """
+        entry = self.row(row)
+        if entry["kind"] != "note":
+            return None
+        return Note(
+            step=entry.get("step", 0),
+            node=entry.get("node", 0),
+            id=entry.get("note", "free_text"),
+            fields=entry.get("fields", {}),
+            node_fields=tuple(entry.get("node_fields", ())),
+            text=entry.get("text", ""),
+        )
+
+    def notes(self, event: _core.Event | int | None = None) -> list[Note]:
+        """Returns the notes of one event, or of the whole run, in order.
+
+        Args:
+            event: An event that ``cluster.step()`` returned, or its number. By default, all events.
+
+        Raises:
+            ValueError: ``event`` is not the number of an event in this trace.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=3), seed=1)
+            >>> _ = cluster.run_until_leader()
+            >>> [note.fields for note in cluster.trace.notes() if note.id == "leads_term"]
+            [{'term': 1}]
+        """
+        columns = self.columns
+        wanted = columns["kind"] == _ROW_KINDS.index("note")
+        if event is not None:
+            step = event.step if isinstance(event, _core.Event) else event
+            last = int(columns["step"].max(initial=0))
+            wanted &= columns["step"] == whole_number("event", step, 0, last)
+        return [note for row in wanted.nonzero()[0].tolist() if (note := self.note(row))]
 
     def line(self, row: int) -> str:
         """Returns one row as a readable line of text.
@@ -175,11 +238,16 @@ class Trace:
 
     @property
     def hash(self) -> str:
-        """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine."""
+        """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine.
+
+        It covers the ids and fields of notes, but no sentence.
+        """
         return self._core.hash()
 
     def row(self, index: int) -> dict[str, Any]:
         """Returns one row as a dictionary with names instead of codes, as in a trace file.
+
+        In addition, ``text`` holds the row's sentence, if it has one.
 
         Raises:
             ValueError: ``index`` is not a whole number.
@@ -198,10 +266,10 @@ class Trace:
 
         Returns:
             A table with the columns step, time_ms, kind, node, peer, message, message_kind, timer,
-            reason, action, role, leader, epoch, sent_ms, due_ms, text. Times are milliseconds since
-            the start. Names (kind, message_kind, timer, reason, action, role) are categories.
-            Missing values are NaN in names and times, 0 in node, peer and leader, -1 in message,
-            and "" in text.
+            reason, action, role, leader, epoch, sent_ms, due_ms, note, text. Times are milliseconds
+            since the start. Names (kind, message_kind, timer, reason, action, role) are categories.
+            ``note`` is the id of the row's note. Missing values are NaN in names and times, 0 in
+            node, peer and leader, -1 in message, and "" in note and text.
         """
         import numpy as np
 
@@ -221,6 +289,9 @@ class Trace:
         other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
         sends = kinds == _ROW_KINDS.index("send")
         arrives = (c["message"] >= 0) & ~sends
+        # Rows with the same code in the column `text` have the same id, so one of each is enough.
+        examples = {code: row for row, code in enumerate(c["text"].tolist())}
+        ids = {code: self.row(row).get("note", "") for code, row in examples.items()}
         return pd.DataFrame(
             {
                 "step": np.array(c["step"]),
@@ -240,6 +311,7 @@ class Trace:
                 "epoch": np.array(c["epoch"]),
                 "sent_ms": np.where(arrives, other, np.nan),
                 "due_ms": np.where(sends, other, np.nan),
+                "note": pd.Series([ids[code] for code in c["text"].tolist()], dtype="str"),
                 "text": pd.Series([self._core.text(i) for i in range(len(self))], dtype="str"),
             }
         )

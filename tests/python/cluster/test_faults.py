@@ -415,7 +415,7 @@ def test_random_faults_without_repair_stop_at_keep_up() -> None:
     assert took(cluster, "restart") == 0
     counts = cluster.fault_report["actions"]["crash"]
     assert counts["asked"] > 20
-    assert "is skipped because too few members are up" in str(cluster.trace)
+    assert rows(cluster.trace, kind="action", note="skipped_too_few_up")
     steps = cluster.trace.columns["step"]
     assert len(set(steps.tolist())) == cluster.events  # every event has a row
 

@@ -148,7 +148,8 @@ def test_ignored_members_are_refused_once_the_node_acts_on_them(judge: Judge) ->
     cluster.run(until=700)
     cluster.crash(1)
     cluster.run(until=1200)
-    lines = [line.replace('"violation"', '"note"') for line in cluster.trace.file_lines()]
+    hidden = '"note", "note": "free_text"'  # The simulator's own verdict must not help.
+    lines = [line.replace('"violation"', hidden) for line in cluster.trace.file_lines()]
     assert judge(lines).rule == "only_voters_run"
 
 

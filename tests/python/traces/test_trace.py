@@ -118,7 +118,7 @@ def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
                 header.validate({k: v for k, v in lines[0].items() if k != entry})
         bad: list[dict[str, Any]] = [
             {"node": 0}, {"kind": "explosion"}, {"time_ns": -1}, {"step": 1.5}, {"role": "king"},
-            {"colour": "red"}, {"reason": "loss"}, {"text": ""},
+            {"colour": "red"}, {"reason": "loss"}, {"text": ""}, {"note": "leads_term"},
         ]  # fmt: skip
         good = next(line for line in lines[1:] if line["kind"] == "view")
         for change in bad:
@@ -516,7 +516,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     frame = trace.to_frame()
     assert list(frame.columns) == [
         "step", "time_ms", "kind", "node", "peer", "message", "message_kind", "timer", "reason",
-        "action", "role", "leader", "epoch", "sent_ms", "due_ms", "text",
+        "action", "role", "leader", "epoch", "sent_ms", "due_ms", "note", "text",
     ]  # fmt: skip
     empty = el.Cluster(el.Raft(3), seed=1).trace.to_frame()
     assert len(empty) == 0
@@ -536,6 +536,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
         assert line["peer"] == row.get("peer", 0)
         assert line["leader"] == row.get("leader", 0)
         assert line["message"] == row.get("message", -1)
+        assert line["note"] == row.get("note", "")
         assert line["text"] == row.get("text", "")
     sends = frame[frame["kind"] == "send"].set_index("message")
     arrivals = frame[frame["kind"] == "deliver"]
@@ -574,8 +575,9 @@ def test_rows_name_what_happened() -> None:
             trace.row(index)
         with pytest.raises(IndexError):
             trace.message(index)
-    printed = str(trace)
-    assert "grants its vote in term 2" in printed
+    vote = rows(trace, note="grants_vote")[-1]
+    assert vote["fields"] == {"candidate": cluster.leader, "term": 2}
+    assert f"node {vote['node']} {vote['text']}" in str(trace)
     assert len(list(trace.lines(details=False))) == cluster.events < len(list(trace.lines()))
     assert repr(trace) == (
         f"Trace(raft, nodes=3, seed=7, events={cluster.events}, rows={len(trace)}, "

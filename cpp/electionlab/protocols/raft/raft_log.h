@@ -304,7 +304,8 @@ struct RaftLog : RaftMessages {
     static void await_own_write(State& s, const Context& ctx, Effects& effects);
     static void advance_commit_index(State& s, const Context& ctx, Effects& effects);
     static void commit(State& s, const Context& ctx, Index index, Effects& effects);
-    static void answer_clients(const State& s, Index last, const char* text, Effects& effects);
+    static void answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
+                               Effects& effects);
 
     // --- Membership changes, defined in membership_rules.h ---
     /// The last configuration in the log at or before `index`.

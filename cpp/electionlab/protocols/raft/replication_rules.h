@@ -105,7 +105,10 @@ void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects
         return;
     }
     effects.note("[commits_entries] commits and applies the entries up to index {index}", index);
-    answer_clients(s, index, "answers that the value {} is applied as entry {}", effects);
+    answer_clients(
+        s, index,
+        "[answers_value_applied] answers that the value {value} is applied as entry {index}",
+        effects);
     s.memory.commit_index = index;
     const Index committed = membership_at(s, index).index;
     if (committed > s.disk.committed_configuration && !Bug::configuration_on_apply(ctx)) {
@@ -286,7 +289,8 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
 // Answers the clients whose values are at indexes up to `last`. The leader needs no list of waiting
 // clients, because there is one for each uncommitted value of its own term. The answers are notes
 // in the trace, which python/electionlab/traces/client_history.py collects.
-void RaftLog::answer_clients(const State& s, Index last, const char* text, Effects& effects) {
+void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
+                             Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
         ++index;
         if (entry_id(s, index).term == s.disk.current_term && s.disk.log.at(index).value) {
@@ -305,7 +309,9 @@ bool RaftLog::may_read(const State& s, const Context& ctx) {
 // leader may either commit or overwrite their entries.
 void RaftLog::on_deposed(State& s, Effects& effects) {
     answer_clients(s, s.disk.log.last_index(),
-                   "answers that the value {} in entry {} may or may not commit", effects);
+                   "[answers_value_unknown] answers that the value {value} in entry {index} may or "
+                   "may not commit",
+                   effects);
     if (!s.memory.change.members.empty()) {
         effects.note("[answers_change_unknown] answers that the change may or may not commit");
     }

@@ -26,17 +26,24 @@ _NEEDED = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
-#: Trace rows do not contain the servers' logs. This pattern extracts changes of the log, role and
-#: vote from the text notes that Raft's handlers write.
-_NOTE = re.compile(
-    r"adopts the newer term (?P<follower>\d+)|leads term (?P<leader>\d+)"
-    r"|appends a \w+ configuration as entry (?P<change>\d+)|appends .* as entry (?P<last>\d+)"
-    r"|commits and applies the entries up to index (?P<commit>\d+)"
-    r"|(?:stores the entries|replaces its log with the snapshot) up to index (?P<accept>\d+)"
-    r"|discards its entries from index (?P<discard>\d+)|answers the read in term (?P<read>\d+)"
-    r"|returns the state at entry (?P<answer>\d+)"
-    r"|grants its vote in term \d+ to node (?P<vote>\d+)"
-)
+#: Trace rows do not contain the servers' logs, but Raft's notes report changes of the log, role and
+#: vote. This maps a note's id to the kind of change, and to the field with the term, index or node.
+_NOTES = {
+    "adopts_term": ("follower", "term"),
+    "leads_term": ("leader", "term"),
+    "grants_vote": ("vote", "candidate"),
+    "appends_configuration": ("change", "index"),
+    "appends_joint_configuration": ("change", "index"),
+    "appends_no_op": ("last", "index"),
+    "appends_value": ("last", "index"),
+    "commits_entries": ("commit", "index"),
+    "stores_entries": ("accept", "index"),
+    "installs_snapshot": ("accept", "index"),
+    "discards_entries": ("discard", "index"),
+    "answers_read_by_lease": ("read", "term"),
+    "answers_read_unchecked": ("read", "term"),
+    "returns_state": ("answer", "index"),
+}
 _CHANGE = re.compile("AddVoter|AddLearner|RemoveMember|ChangeVoters")
 _ROLES = ("follower", "candidate", "leader")
 
@@ -194,8 +201,9 @@ class _Reader:
         if kind == "write":
             e.kind = "write"
             self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
-        elif kind == "violation" and row.get("text") in RULES:
-            e.kind, e.detail = "broken", row["text"]
+        elif kind == "violation" and "note" not in row and row.get("invariant") in RULES:
+            # A violation with a note is about two leaders, which the other rows show anyway.
+            e.kind, e.detail = "broken", row["invariant"]
         return e.kind != "state" or e.role is not None
 
     def _action(self, e: RaftEvent, row: dict[str, Any]) -> bool:
@@ -206,7 +214,7 @@ class _Reader:
             e.kind = "crash"
             writes[:] = [(0, max(line for done, line in writes if done <= max(self._time, 0)))]
         elif action == "restart" and row.get("role", "down") == "down":
-            if "lose_disk true" in row.get("text", ""):
+            if row.get("fields", {}).get("lose_disk"):
                 writes[:] = [(0, -1)]
             e.kind, e.detail = "restart", writes[-1][1]
             if e.detail == -1 and not self._static_logs:
@@ -215,12 +223,15 @@ class _Reader:
         return e.kind != "state"
 
     def _note(self, e: RaftEvent, row: dict[str, Any]) -> bool:
-        if "text" not in row or "epoch" not in row:
+        if "note" not in row or "epoch" not in row:
             self._gap(e.line)
-        found = _NOTE.match(row.get("text", "")[:200])
-        if found is None or found.lastgroup is None:
+        if row.get("note") not in _NOTES:
             return False
-        what, value = found.lastgroup, int(found[found.lastgroup])
+        what, field = _NOTES[row["note"]]
+        value = number(row.get("fields", {}), field)
+        if value is None:
+            self._gap(e.line)
+            return False
         after = row if what in ("last", "change") else self._delivered.get(e.server, {})
         if "step" in row and row["step"] == after.get("step"):
             leads = row.get("role") == after.get("role") == "leader"

@@ -167,14 +167,20 @@ function lease(run) {
     };
 }
 
+// The ids of notes that are left out, and of those about a client's request.
+const MINOR_NOTE = /^(ignores_.*|adopts_term|hears_value_chosen)$/;
+const REQUEST_NOTE = /^(accepts|answers|appends|refuses)_(value|change|(joint_)?configuration)/;
+
 // The narrator for all other protocols. It shows the nodes' notes, and each kind of note once.
 function reasons(run) {
     return (row) => {
         if (row.kind === "leader") return run.once(`leads ${row.node} ${row.epoch}`,
             `Node ${row.node} leads.`);
-        if (row.kind !== "note" || /^(ignores|adopts|needs|is told)/.test(row.text)) return null;
+        if (row.kind !== "note" || MINOR_NOTE.test(row.note)) return null;
         const who = row.node <= run.n ? `Node ${row.node}` : `The ${run.about.kinds[row.node - 1]}`;
-        return run.once(row.text.replace(/\d+/g, "#"), `${who} ${row.text}.`);
+        const hasId = row.note && row.note !== "free_text";
+        return run.once(hasId ? `note ${row.note}` : row.text.replace(/\d+/g, "#"),
+            `${who} ${row.text}.`);
     };
 }
 
@@ -182,7 +188,7 @@ function reasons(run) {
 function raftLog(run) {
     const other = reasons(run);
     return (row) => {
-        const isRequest = row.kind === "note" && /the (value|change)|configuration/.test(row.text);
+        const isRequest = row.kind === "note" && REQUEST_NOTE.test(row.note);
         return isRequest ? `Node ${row.node} ${row.text}.` : other(row);
     };
 }

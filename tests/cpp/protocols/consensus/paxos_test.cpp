@@ -32,18 +32,6 @@ bool only(PaxosNode& node, NodeId to, const Kind& message) {
            sent[0].second == message;
 }
 
-// Whether a node has written the note `id` about this value.
-bool has_note(const Story& s, const char* id, std::int64_t value) {
-    const Trace& trace = s->trace();
-    for (std::size_t i = 0; i < trace.size(); ++i) {
-        const Value row = trace.entry(trace.row(i));
-        if (row["note"] == Value(id) && row["fields"]["value"] == Value(value)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 std::vector<std::string> broken(const Story& s) {
     std::vector<std::string> names;
     for (const Violation& violation : s->monitor().violations()) {
@@ -434,7 +422,7 @@ TEST_CASE("paxos: a later proposer finds the chosen value although nobody learne
     s.until(2000);
     CHECK(s.leader_of(3) == 1);
     CHECK(s.leader_of(2) == 1);
-    CHECK(has_note(s, "proposes_accepted_value", 1));
+    CHECK(s.has_note("proposes_accepted_value", {{"value", 1}}));
     s.restart(1);
     s.until(3000);
     CHECK(s.all_follow(1));

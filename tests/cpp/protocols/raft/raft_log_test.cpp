@@ -56,9 +56,6 @@ struct LogCluster : Story {
     }
     [[nodiscard]] auto committed(NodeId node) const { return integer(node, "memory.commit_index"); }
     [[nodiscard]] bool has_timeout(NodeId node) const { return due_ns(node, "election") >= 0; }
-    [[nodiscard]] bool has_note(const char* words) const {
-        return trace_text().find(words) != std::string::npos;
-    }
     [[nodiscard]] bool violated(std::string_view invariant) const {
         const auto all = (*this)->monitor().violations();
         return std::any_of(all.begin(), all.end(),
@@ -158,7 +155,7 @@ TEST_CASE("raft_log: a commit takes one round trip and 2(n-1) messages", "[raft_
     s.propose(1, 9.9);
     CHECK(s.committed(1) == 1);
     s.for_ms(0.2);
-    CHECK(s.has_note("the value 7 is applied as entry 2"));
+    CHECK(s.has_note("answers_value_applied", {{"value", 7}, {"index", 2}}));
     CHECK(s.sent("AppendEntries") + s.sent("AppendReply") == 2 * (count - 1));
     s.for_ms(50);
     CHECK(s.log(2) == "no-op 7");
@@ -216,7 +213,7 @@ TEST_CASE("raft_log: reads wait for the no-op", "[raft_log][safety][8]") {
     s.ask(1, "Read", "{}", 35);
     CHECK(s.integer(1, "memory.extensions.reads.answered") == 0);
     s.until(reads == "lease" ? 51 : 40.5);
-    CHECK(s.has_note("returns the state at entry 3"));
+    CHECK(s.has_note("returns_state", {{"index", 3}}));
 }
 
 // --- Membership changes --------------------------------------------------------------------------
@@ -241,7 +238,7 @@ TEST_CASE("raft_log: a cluster grows from one to three and shrinks to one", "[ra
     s.campaign(3);
     CHECK(s->monitor().agreed());
     s.change(3, "RemoveMember", 3);
-    CHECK(s.has_note("no voter could lead afterwards"));
+    CHECK(s.has_note("refuses_change_no_leader_left"));
     s.crash(3);
     CHECK(s->why_no_leader() == "no leader is possible: no voter is up");
     CHECK(s.violations() == 0);
@@ -254,12 +251,12 @@ TEST_CASE("raft_log: adding a voter that is not running yet does not block commi
     s.crash(2);
     s.change(1, "AddVoter", 2, 100);
     s.propose(1, 100);
-    CHECK(s.has_note("the value 7 is applied") != bug);
+    CHECK(s.has_note("answers_value_applied", {{"value", 7}}) != bug);
     CHECK(s->why_no_leader().empty() != bug);
     CHECK((s.measures().no_majority_leader.ns > 0) == bug);
     s.restart(2);
     s.for_ms(200);
-    CHECK(s.has_note("the change is applied"));
+    CHECK(s.has_note("answers_change_applied"));
 }
 
 TEST_CASE("raft_log: a learner does not count towards a quorum", "[raft_log][safety][4.2.1]") {
@@ -281,7 +278,7 @@ TEST_CASE("raft_log: a joint configuration needs both majorities", "[raft_log][s
     s.act("heal");
     s.campaign(6 - first);  // The next leader completes the change.
     s.for_ms(100);
-    CHECK(s.has_note("the change may or may not commit"));
+    CHECK(s.has_note("answers_change_unknown"));
     CHECK(s.log(5) == "no-op {1,2,3}&{1,4,5} no-op {1,4,5}");
     CHECK(s.violations() == 0);
 }
@@ -321,7 +318,7 @@ TEST_CASE("raft_log: only one membership change is in progress at a time",
     s.restart(1);
     s.for_ms(100);
     CHECK(s.violated("one_configuration_at_a_time") == bug);
-    CHECK((bug || s.has_note("another one is in progress")));
+    CHECK((bug || s.has_note("refuses_change_in_progress")));
 }
 
 TEST_CASE("raft_log: a leader whose removal is not committed can run again", "[raft_log][4.2.2]") {
@@ -387,7 +384,7 @@ TEST_CASE("raft_log: a handover first brings its target up to date", "[raft_log]
     s.restart(3);
     s.ask(1, "TransferLeadership", R"({"to": 3})");
     s.propose(1, 30);
-    CHECK(s.has_note("refuses the value 7 because it is handing over"));
+    CHECK(s.has_note("refuses_value_handover", {{"value", 7}}));
     CHECK(s.leader() == (bug ? no_node : 3));
 }
 
