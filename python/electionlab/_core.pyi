@@ -10,7 +10,7 @@ import typing
 __all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
-    A check that has ended; see electionlab.check.
+    The result of a finished check; see electionlab.check.
     """
     def __init__(self, protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], request: dict[str, typing.Any], always: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], sometimes: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], progress: collections.abc.Callable[..., typing.Any] | None, eventually: tuple[str, collections.abc.Callable[..., typing.Any]] | None = None, between: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]] = []) -> None:
         """
@@ -40,7 +40,7 @@ class CheckReport:
         """
 class Trace:
     """
-    What happened, column by column: a row for every input, message, change of view, fault and note.
+    The record of a run, stored in columns. It has a row for every input, message, change of view, fault and note.
     """
     def __len__(self) -> int:
         ...
@@ -74,7 +74,7 @@ class Trace:
         """
     def text(self, row: typing.SupportsInt | typing.SupportsIndex) -> str:
         """
-        A row's reason or violation in words; empty when it has none.
+        A row's note, violation or action in words, or an empty string.
         """
 class Event:
     """
@@ -155,7 +155,7 @@ class Event:
         """
 class PendingEvent:
     """
-    Something that may happen next: a message in flight, an armed timer, a scheduled action, a node about to start, or a queued input.
+    An event that may happen next: a message in flight, an armed timer, a scheduled action, a node about to start, or a queued input.
     """
     def __eq__(self, arg0: object) -> bool:
         ...
@@ -208,7 +208,7 @@ class PendingEvent:
     @property
     def sent_ms(self) -> typing.Any:
         """
-        When the message left (or will leave), in ms; None for others.
+        When the message left (or will leave), in ms; None for other events.
         """
     @property
     def timer(self) -> str:
@@ -253,11 +253,11 @@ class Cluster:
         """
     def actor_kind(self, node: typing.Any) -> str:
         """
-        'member', or the kind of service.
+        Returns 'member' for a member, or the kind of service for a service.
         """
     def config(self) -> typing.Any:
         """
-        Network, nodes, seed and schedule, defaults filled in.
+        The settings for network, nodes, seed and schedule, with defaults filled in.
         """
     def failovers(self) -> typing.Any:
         """
@@ -269,11 +269,11 @@ class Cluster:
         """
     def fingerprint(self) -> int:
         """
-        A 64-bit hash of everything that decides the future.
+        A 64-bit hash of all state that determines the rest of the run.
         """
     def forked(self) -> typing.Any:
         """
-        An independent copy, of the same class, without attributes.
+        An independent copy of the same class. Python attributes are not copied.
         """
     def is_cut(self, sender: typing.Any, receiver: typing.Any) -> bool:
         """
@@ -289,11 +289,11 @@ class Cluster:
         """
     def node_fields(self, node: typing.Any) -> typing.Any:
         """
-        A node's state by field, as a dictionary.
+        A node's state as a dictionary of its fields.
         """
     def options(self) -> typing.Any:
         """
-        The protocol's options, defaults filled in.
+        The protocol's options, with defaults filled in.
         """
     def peek_trace(self, action: dict[str, typing.Any] | None = None) -> Trace:
         """
@@ -301,7 +301,7 @@ class Cluster:
         """
     def pending_events(self) -> typing.Any:
         """
-        Everything that may happen next, soonest first.
+        All pending events, in the order in which they are due.
         """
     def python_state(self, node: typing.Any) -> dict[str, typing.Any]:
         """
@@ -331,7 +331,7 @@ class Cluster:
         """
     def start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
         """
-        Starts over as another trial of the same seed; needs record=False.
+        Resets the cluster to run another trial of the same seed. Requires record=False.
         """
     def step(self) -> Event | None:
         """
@@ -342,7 +342,7 @@ class Cluster:
         """
     def trace_copy(self) -> Trace:
         """
-        The trace so far.
+        A copy of the trace so far.
         """
     def traffic(self) -> typing.Any:
         """
@@ -354,7 +354,7 @@ class Cluster:
         """
     def violations(self) -> typing.Any:
         """
-        Every broken invariant, as dictionaries.
+        Every violation of an invariant, as dictionaries.
         """
     @property
     def acting_leaders(self) -> int:
@@ -394,17 +394,17 @@ class Cluster:
     @property
     def members(self) -> int:
         """
-        How many nodes take part.
+        The number of members, not counting services.
         """
     @property
     def now(self) -> float:
         """
-        Simulated time, ms since the start.
+        The simulated time in milliseconds since the start.
         """
     @property
     def now_ns(self) -> int:
         """
-        Simulated time, whole nanoseconds since the start.
+        The simulated time in whole nanoseconds since the start.
         """
     @property
     def records(self) -> bool:

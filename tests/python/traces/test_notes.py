@@ -117,13 +117,13 @@ for path in sorted(pathlib.Path(sys.argv[2]).glob("*.jsonl")):
     trace = cluster.trace
     result = results[path.stem] = {"hash": trace.hash, "file": list(trace.file_lines())}
     result["sentences"] = [note.text for note in trace.notes()]
-    if path.stem in el.tasks:
-        result["passed"] = el.tasks[path.stem].judge(cluster).passed
+    if path.stem in el.classroom.tasks:
+        result["passed"] = el.classroom.tasks[path.stem].judge(cluster).passed
     if trace.protocol in ("raft", "raft_log"):
         again = el.conform(trace)
         result["conform"] = [again.verdict, again.rule, again.line]
     if trace.protocol == "raft_log":
-        result["answers"] = el.answers(trace).to_csv()
+        result["answers"] = trace.answers().to_csv()
 print(json.dumps(results))
 """
 
@@ -170,7 +170,7 @@ def run_with_double_vote() -> el.Cluster:
 def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Path) -> None:
     runs = {name: solve() for name, solve in SOLUTIONS.items()}
     runs |= {"clients": run_with_clients(), "double_vote": run_with_double_vote()}
-    for name, protocol in el.PROTOCOLS.items():
+    for name, protocol in el.protocols.PROTOCOLS.items():
         runs[f"protocol_{name}"] = cluster = el.Cluster(protocol(3), seed=1)
         cluster.run(max_events=100)
     for name, cluster in runs.items():
@@ -186,7 +186,7 @@ def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Pa
         assert all(a != b and b.startswith("?") for a, b in zip(old, new, strict=True)), name
         assert not any('"text"' in line for line in after[name]["file"]), name
     assert after == before
-    assert all(after[task]["passed"] for task in el.tasks)
+    assert all(after[task]["passed"] for task in el.classroom.tasks)
     assert after["clients"]["conform"][0] == "valid"
     assert after["clients"]["answers"].count("applied") >= 2
     assert after["double_vote"]["conform"][:2] == ["invalid", "one_vote_per_term"]
