@@ -24,7 +24,8 @@ namespace electionlab {
 
 namespace detail {
 
-// Not constexpr, so a call during compilation is an error, and the compiler shows the reason.
+// Reports a malformed note format as a compile error. This function is deliberately not constexpr,
+// so calling it during constant evaluation fails, and the compiler's message shows the reason.
 inline void invalid_note(const char* /*reason*/) {}
 
 // The end of the id or field name that begins at `name`.
@@ -36,6 +37,7 @@ constexpr const char* end_of_name(const char* name) {
     return end;
 }
 
+// Checks at compile time that the note format `at` is well formed and has one field per argument.
 // Bit i of `node_ids` is set if argument i is a `NodeId`.
 constexpr void check_note(const char* at, std::size_t arguments, unsigned node_ids) {
     if (*at == '[') {
@@ -69,7 +71,8 @@ constexpr void check_note(const char* at, std::size_t arguments, unsigned node_i
 
 }  // namespace detail
 
-/// The literal of a note. The compiler checks it against the types of the arguments.
+/// The format string of a note, which must be a literal. The constructor checks it at compile time
+/// against the types of the arguments.
 template <class... Fields>
 struct NoteFormat {
     static_assert(sizeof...(Fields) <= 2, "a note has at most two fields");
@@ -84,13 +87,15 @@ struct NoteFormat {
     const char* text;
 };
 
-/// A note with the values of its fields.
+/// A handler's explanation of a decision. It consists of a format string and the values of up to
+/// two fields.
 struct Note {
     Note() = default;
     template <std::integral... Fields>
     constexpr Note(NoteFormat<std::type_identity_t<Fields>...> literal, Fields... fields)
         : format(literal.text), values{static_cast<std::int64_t>(fields)...} {}
-    /// For a format that comes from another note or from `free_text_format`. It is not copied.
+    /// Creates a note without validating its format, which must come from another note or from
+    /// `free_text_format`. The string is not copied, so it must outlive the note.
     static Note unchecked(const char* format, std::int64_t first = 0, std::int64_t second = 0) {
         Note note;
         note.format = format;
@@ -99,7 +104,7 @@ struct Note {
         return note;
     }
 
-    /// The id in brackets, or "free_text".
+    /// The id that the format gives in square brackets, or "free_text" if it gives none.
     [[nodiscard]] std::string_view id() const;
     /// The sentence with the values filled in: "grants its vote in term 3 to node 2".
     [[nodiscard]] std::string sentence() const;
@@ -108,10 +113,12 @@ struct Note {
     void add_to(Value::Dict& row) const;
 
     const char* format = nullptr;
-    std::int64_t values[2] = {};  ///< in the order of the sentence
+    /// The values of the fields, in the order in which the fields appear in the sentence.
+    std::int64_t values[2] = {};
 };
 
-/// The format of a free-text note whose sentence is exactly `text`.
+/// Returns a note format whose sentence is exactly `text`, by escaping any opening braces. Its id
+/// is `free_text`.
 std::string free_text_format(std::string_view text);
 
 }  // namespace electionlab

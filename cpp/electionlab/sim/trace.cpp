@@ -63,8 +63,8 @@ void Trace::cut_back(std::int64_t from) {
     std::size_t body_end = bodies_.size();
     while (rows > 0 && c.step[rows - 1] >= from) {
         --rows;
-        // Only a send row owns its body. An arrival row refers to the body of its send, which may
-        // be in a step that is kept.
+        // Free a message's stored fields only if its `send` row is removed. The row of its arrival
+        // refers to the same fields, but the `send` row may belong to a step that is kept.
         if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::send)) {
             body_end = std::min(body_end, static_cast<std::size_t>(c.body[rows]));
         } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) &&
@@ -141,12 +141,13 @@ std::string epoch_suffix(const About& about, std::int64_t epoch) {
 
 namespace {
 
-// An action's arguments, apart from the node and the copy of a message that it applies to.
+// Returns an action's arguments as a dictionary, without the entries "action", "node" and "copy".
 EL_SMALL Value::Dict arguments_of(const Value& action) {
     Value::Dict arguments;
     if (const auto* all = action.get_if<Value::Dict>()) {
         for (const auto& [name, value] : *all) {
-            // A command without fields may have null or an empty dictionary, with the same meaning.
+            // Leave out "fields" if it is null or an empty dictionary, so that these two equivalent
+            // forms give the same result.
             const bool is_empty = name == "fields" && value.keys().empty();
             if (name != "action" && name != "node" && name != "copy" && !is_empty) {
                 arguments.emplace_back(name, value);
@@ -336,7 +337,9 @@ EL_SMALL void Trace::add_details(const TraceRow& row, Value::Dict& entry) const 
     if (row.kind == RowKind::violation) {
         entry.emplace_back("invariant", Value(texts_[static_cast<std::size_t>(row.body)]));
     } else if (Value::Dict arguments = arguments_of(action_of(row)); !arguments.empty()) {
-        entry.emplace_back("fields", Value(std::move(arguments)));  // notes of actions have none
+        // The note of an action never has fields, so the key "fields" is free for the action's
+        // arguments.
+        entry.emplace_back("fields", Value(std::move(arguments)));
     }
     if (row.text >= 0) {
         note_of(row).add_to(entry);
