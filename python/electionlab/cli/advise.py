@@ -24,7 +24,7 @@ from electionlab.cli.output import (
     write_table,
 )
 
-#: Options, and the parameters that they stand for.
+#: Maps each command-line option to the parameter of `advise` that it sets.
 _OPTIONS = {
     "members": "members", "fsync": "fsync_ms", "writes_per_second": "writes_per_second",
     "pause": "pause_ms", "pauses_per_hour": "pauses_per_hour", "api_outage": "api_outage_ms",
@@ -102,7 +102,7 @@ def advise(
 
 
 def _advise(system: str, **given: Any) -> Advice:
-    """Calls `advise`, and rewrites its errors in terms of the options."""
+    """Calls the library's `advise`, and replaces parameter names in its errors with CLI flags."""
     try:
         return advice.advise(system, **given)
     except ValueError as error:

@@ -20,14 +20,15 @@ from electionlab.model.network import Link, Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
-#: How long a run without --until continues after a command, so that its effect can be seen.
+#: Without --until, a run continues for this many ms after a client command (--command), so that the
+#: command's effect can be seen.
 _COMMAND_MS = 500.0
 _BYTES = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(us|ms|s|min|)")
 
 
 def duration_ms(name: str, text: str) -> float:
-    """A duration in ms: 500ms, 2s, 250us, 1min; a bare number is in ms."""
+    """Parses a duration such as 500ms, 2s, 250us or 1min into ms. A bare number is in ms."""
     match = _DURATION.fullmatch(text.strip())
     if match is None:
         raise ValueError(f"{name} {text!r}: must be a duration such as 500ms, 2s or 250us")
@@ -35,7 +36,7 @@ def duration_ms(name: str, text: str) -> float:
 
 
 def delay_like(name: str, text: str) -> float | tuple[float, float]:
-    """A duration, or a range of them: 5ms:10ms, or 5ms..10ms."""
+    """Parses a duration, or a range of durations written as 5ms:10ms or 5ms..10ms."""
     low, colon, high = text.replace("..", ":").partition(":")
     if not colon:
         return duration_ms(name, low)
@@ -43,7 +44,7 @@ def delay_like(name: str, text: str) -> float | tuple[float, float]:
 
 
 def distribution(name: str, text: str) -> DelayLike:
-    """A duration, a range, or percentiles such as p50=8ms,p99=60ms."""
+    """Parses a duration, a range of durations, or percentiles such as p50=8ms,p99=60ms."""
     if not text.startswith("p"):
         try:
             return delay_like(name, text)
@@ -60,7 +61,7 @@ def distribution(name: str, text: str) -> DelayLike:
 
 
 def probability(name: str, text: str) -> float:
-    """A probability, written as 0.01 or 1%."""
+    """Parses a probability that is written as 0.01 or as 1%."""
     try:
         return float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
     except ValueError:
@@ -68,7 +69,7 @@ def probability(name: str, text: str) -> float:
 
 
 def links_between(ends: Sequence[Sequence[Any]], link: Link, both_ways: bool) -> dict[Any, Link]:
-    """Entries for ``Network.links`` from one group of nodes to another."""
+    """Returns the ``Network.links`` entries that apply ``link`` between two groups of nodes."""
     senders, receivers = map(tuple, ends)
     return {(senders, receivers): link} | ({(receivers, senders): link} if both_ways else {})
 
@@ -107,7 +108,10 @@ def _node(text: str) -> int | str:
 
 
 def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float | None]:
-    """Parses NODE@TIME, and also NODE@TIME:DURATION if `extra` describes that form for errors."""
+    """Parses NODE@TIME or NODE@TIME:DURATION into (node, time in ms, duration in ms or None).
+
+    A duration is allowed only if `extra` is not empty. `extra` describes that form in errors.
+    """
     node, at, when = text.partition("@")
     time, colon, duration = when.partition(":")
     if not at or not node or (colon and not extra):
@@ -156,15 +160,20 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
 
 
 def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
-    """A protocol with its options, each written as NAME=VALUE."""
-    make_protocol(name, nodes)  # report a wrong name before parsing the options
+    """Builds the named protocol with options that are each written as NAME=VALUE."""
+    # Build the protocol without options first, so that a wrong protocol name is reported before the
+    # options are parsed.
+    make_protocol(name, nodes)
     return make_protocol(name, nodes, dict(_option(name, text) for text in options))
 
 
 def with_node_options(
     name: str, nodes: int, options: Sequence[str] | None
 ) -> tuple[Protocol, dict[Any, dict[str, Any]]]:
-    """Like `protocol_of`, but also returns the options that are written as NODE.NAME=VALUE."""
+    """Builds a protocol like `protocol_of`, and also parses options for single nodes.
+
+    Those are written as NODE.NAME=VALUE, and are returned as a dictionary by node.
+    """
     matches = [(text, re.fullmatch(r"(\d+)\.(.*)", text)) for text in options or ()]
     protocol = protocol_of(name, nodes, [text for text, match in matches if not match])
     by_node: dict[Any, dict[str, Any]] = {}
@@ -175,9 +184,13 @@ def with_node_options(
 
 
 def command_of(text: str, *, timed: bool) -> tuple[float, Action]:
-    """The time and the command in "leader@1s Propose value=7". Unless `timed`, it has no time."""
+    """Parses a client command such as "leader@1s Propose value=7" into (time in ms, action).
+
+    If `timed` is false, the text has no "@TIME" part, and the returned time is 0.
+    """
     try:
-        target, name, *words = re.split(r"\s+(?![^\[]*\])", text.strip())  # not inside a list
+        # Split at white space, except inside the brackets of a JSON list.
+        target, name, *words = re.split(r"\s+(?![^\[]*\])", text.strip())
         fields = {key: json.loads(value) for key, value in (word.split("=") for word in words)}
     except ValueError:
         raise ValueError(
@@ -189,14 +202,14 @@ def command_of(text: str, *, timed: bool) -> tuple[float, Action]:
 
 
 def count(name: str, text: str) -> int | str:
-    """A whole number, or "unlimited"."""
+    """Parses a whole number, or the word "unlimited"."""
     if text == "unlimited" or text.isdecimal():
         return text if text == "unlimited" else int(text)
     raise ValueError(f"{name} {text!r}: must be a whole number of at least 0, or unlimited")
 
 
 def byte_count(name: str, text: str) -> int:
-    """A number of bytes: 500MB, 2GB."""
+    """Parses a size such as 500MB or 2GB into a number of bytes."""
     match = re.fullmatch(r"(\d+(?:\.\d*)?)\s*([kKMG]?B|)", text.strip())
     number = int(float(match[1]) * _BYTES[match[2].upper()]) if match else 0
     if number < 1:
@@ -284,7 +297,10 @@ class Faults:
 
 
 def detectors_of(given: list[str] | None) -> dict[str, tuple[float, ...] | None] | None:
-    """Parses each NAME or NAME=VALUE,VALUE. Returns None, which means all, if none is given."""
+    """Parses --detector options, each written as NAME or as NAME=VALUE,VALUE.
+
+    Returns None if no option was given, which selects all detectors.
+    """
     chosen: dict[str, tuple[float, ...] | None] = {}
     for text in given or []:
         name, equals, values = text.partition("=")

@@ -13,7 +13,8 @@ import typer
 
 from electionlab import _core
 
-#: The wheel keeps the headers, the library and the CMake package beside the compiled engine.
+#: The folder of the compiled engine. The installed package also keeps the C++ headers, the static
+#: library and the CMake files for building protocols there.
 _FOLDER = Path(_core.__file__).parent
 
 

@@ -1,4 +1,4 @@
-"""The command line: its commands, their exit codes, and the layout of the help."""
+"""Registers all commands with their exit codes, and lays out the help pages."""
 
 from __future__ import annotations
 
@@ -30,23 +30,28 @@ from electionlab.protocols.catalog import load_protocol
 _USUAL = "0 success; 2 usage error"
 _INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"
 
-#: A command's function and its exit codes, or the subcommands of a group.
+#: An entry in the table of commands. It is either a command's function with the description of its
+#: exit codes, or a group of subcommands.
 _Entry = tuple[Callable[..., None], str] | typer.Typer
 
 
 def _write_sections(formatter: Any, rows: list[tuple[str, tuple[str, str]]]) -> None:
-    """Writes rows of a name and a text, each under its heading."""
+    """Writes (heading, (name, text)) rows to a help page, grouped into one section per heading."""
     width = min(30, max(len(name) for _, (name, _) in rows))
     for heading in dict.fromkeys(heading for heading, _ in rows):
         with formatter.section(heading):
-            # Padding aligns the sections. A name of more than 30 characters gets its own line.
+            # Pad all names to the same width, so that the texts line up across sections. A name of
+            # more than 30 characters gets its own line.
             formatter.write_dl(
                 [(name.ljust(width), text) for at, (name, text) in rows if at == heading]
             )
 
 
 class _Command(TyperCommand):
-    """Lists options under their headings, which typer does only with rich's boxes."""
+    """A command whose plain-text help groups the options under headings.
+
+    Typer itself shows such headings only when it formats the help with the rich library.
+    """
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         rows = [
@@ -62,7 +67,7 @@ class _Command(TyperCommand):
 
 
 class _Commands(TyperGroup):
-    """Lists the commands under the headings of `COMMANDS`, and before the options."""
+    """The top-level command, whose help lists the commands by heading and then the options."""
 
     def list_commands(self, ctx: Any) -> list[str]:
         return [name for commands in COMMANDS.values() for name in commands]
@@ -103,7 +108,7 @@ _STUDY = _add(
     },
 )
 
-#: The commands under their headings, in the order of the help.
+#: All commands, grouped by the heading under which --help lists them, in that order.
 COMMANDS: dict[str, dict[str, _Entry]] = {
     "Start": {
         "demo": (start.demo, "0 success; 1 an unexpected outcome; 2 usage error"),

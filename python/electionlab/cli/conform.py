@@ -1,4 +1,4 @@
-"""The command that judges a recorded run of somebody's own Raft."""
+"""The command `conform`, which checks a recorded run of a Raft implementation against the rules."""
 
 from __future__ import annotations
 

@@ -33,13 +33,14 @@ ECDF_TRIALS = 2_000
 DEADLINE_MS = 60_000.0
 #: How long a leader may be silent before it is suspected.
 TIMEOUT_MS = 1000.0
-#: Cluster sizes for the event-by-event runs. Five nodes show Raft's majority well. In Bully and
-#: Ring every node starts an election, so more than three would not fit on a screen.
+#: The cluster size for each protocol whose run the demo prints event by event. Raft gets five
+#: nodes, which show its majority well. Bully and Ring get three, because every node starts an
+#: election and a longer output would not fit on a screen.
 CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
 
 
 def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) -> bool:
-    """Runs everything, prints it, and saves the plots.
+    """Runs all parts of the demo, prints their output, and saves the plots.
 
     Args:
         out: The folder for the plots. It is created if it does not exist.
@@ -110,7 +111,7 @@ _RULES = {
 
 
 def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
-    """Prints how a cold cluster elects a leader, loses it, and elects the next one."""
+    """Prints how a new cluster elects a leader, and how it elects another after a crash."""
     protocol = make_protocol(name, CLUSTERS[name])
     _print_paragraph(f"{protocol.about['title']}: {protocol!r}, seed {seed}. {_RULES[name]}")
     print()
@@ -159,7 +160,7 @@ def _failover(cluster: Cluster) -> str:
 
 
 def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
-    """Elects a leader among five nodes, and crashes it after a second if the protocol fails over.
+    """Elects a leader among five nodes, and then crashes it if the protocol can replace it.
 
     Returns:
         The cluster, and one text per election with its winner, duration and message count.
@@ -184,7 +185,10 @@ def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
 
 
 def elect_with_each(seed: int) -> list[bool]:
-    """Prints a line for each protocol, and returns whether each one ended as expected."""
+    """Runs an election with every protocol, and prints one line of results for each.
+
+    Returns a list that says for each protocol whether its run ended as expected.
+    """
     _print_paragraph(
         f"Each cluster has five nodes and seed {seed}. Timeouts, if any, are about {TIMEOUT_MS:g} "
         "ms. The left column shows the first leader that all nodes agree on, with the time and "
@@ -231,7 +235,8 @@ class Example(NamedTuple):
     sent: Mapping[str, int]
 
 
-#: Each example is also a scenario with its full output: tests/scenarios/NAME/textbook.scenario.
+#: The textbook examples that the demo runs. The full output of each is stored in
+#: tests/scenarios/NAME/textbook.scenario.
 EXAMPLES: tuple[Example, ...] = (
     Example(
         "bully", 1, {"leader_timeout_ms": 10_000.0}, (2, "leader"), 100.0, 2,
@@ -287,7 +292,7 @@ def print_example(example: Example) -> bool:
     )
     print()
     cluster = play(example)
-    # The first three steps only start the nodes.
+    # Skip the first three steps of the trace, because they only start the three nodes.
     _print_indented(narrate(cluster.trace, names=NAMES, from_step=4))
     print()
     _print_paragraph(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
@@ -306,7 +311,7 @@ def print_example(example: Example) -> bool:
 
 
 def run_fig16(trials: int, threads: int) -> fig16.Fig16:
-    """Runs the experiment and prints it beside the published curves."""
+    """Runs the Raft paper's Figure 16 experiment, and prints it beside the published results."""
     _print_paragraph(
         "The leader of five servers crashes at a random moment between two heartbeats. Two of the "
         f"four survivors have logs that are too short to win. Each curve has {trials:,} trials, "
@@ -330,7 +335,10 @@ def run_fig16(trials: int, threads: int) -> fig16.Fig16:
 
 
 def downtimes(protocol: Protocol, *, seed: int, threads: int) -> npt.NDArray[np.float64]:
-    """The times in ms from the leader's crash to agreement. NaN means none within 10 s."""
+    """Returns each trial's time in ms from the leader's crash until all nodes agree again.
+
+    The time is NaN if the nodes did not agree within 10 s.
+    """
     found = sweep(
         protocol,
         experiment=leader_crash(leader=protocol.nodes, horizon_ms=10_000.0),
@@ -347,7 +355,8 @@ def draw(
     """Saves the plots one by one, and yields the path and a description of each."""
     for name, cluster in clusters.items():
         longer = cluster.fork()
-        longer.run_for(60.0)  # so that the last messages arrive within the plot
+        # Run a little longer, so that the plot shows the last messages arriving.
+        longer.run_for(60.0)
         kinds = [kind for kind in longer.trace.message_kinds if kind != "HeartbeatReply"]
         yield (
             save(longer.trace.plot(kinds=kinds, zoom=True), out / f"space_time_{name}.png"),
@@ -386,7 +395,7 @@ def _split_brain(seed: int) -> Cluster:
 
 
 def _collecting_votes(seed: int) -> Cluster:
-    """A Raft cluster in which a candidate holds two votes of five."""
+    """Returns a five-node Raft cluster, stopped when a candidate has collected two votes."""
     cluster = Cluster(make_protocol("raft", 5), initial_leader=1, seed=seed)
     cluster.run(until=200.0)
     cluster.crash("leader")

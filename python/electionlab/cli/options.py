@@ -70,7 +70,7 @@ CsvFile = Annotated[
 
 @dataclasses.dataclass(frozen=True)
 class _Parser:
-    """How an option's text becomes a parameter's value."""
+    """The function that parses an option's text, with the placeholder that the help shows."""
 
     metavar: str
     parse: Callable[[str, str], Any]
@@ -82,7 +82,10 @@ _BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
 
 
 def _parser_for(name: str, annotation: Any) -> _Parser | None:
-    """Chooses a parameter's parser. None means that typer converts the text by its type."""
+    """Chooses the parser for a parameter from its name and type.
+
+    Returns None if typer's own conversion is enough.
+    """
     if "Delay" in str(annotation):
         return _DELAY
     if name.endswith("_ms"):
@@ -120,7 +123,7 @@ def _parameter_docs(source: Callable[..., Any]) -> dict[str, str]:
 
 
 class OptionGroup:
-    """Options that stand for a function's parameters or a class's fields. See `options_from`."""
+    """A group of CLI options generated from a function's parameters; see `options_from`."""
 
     def __init__(self, source: Callable[..., Any], names: dict[str, str]) -> None:
         self._source = source
@@ -133,7 +136,8 @@ class OptionGroup:
         self.options = [self._option(o, known[n], docs.get(n, "")) for o, n in names.items()]
 
     def _option(self, option: str, parameter: inspect.Parameter, text: str) -> inspect.Parameter:
-        if hasattr(parameter.annotation, "__metadata__"):  # already declared as an option
+        if hasattr(parameter.annotation, "__metadata__"):
+            # The parameter is already annotated as a typer option, so use it as it is.
             return parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)
         flag, parser = "--" + option.replace("_", "-"), self._parsers[option]
         metavar = parser.metavar if parser else None
@@ -148,7 +152,10 @@ class OptionGroup:
         )
 
     def build(self, given: dict[str, Any]) -> Any:
-        """Removes this group's options from `given`, and returns the object or the arguments."""
+        """Removes this group's options from `given`, and parses their values.
+
+        Returns an instance if the group was made from a class, or else the keyword arguments.
+        """
         values = {}
         for option, name in self._names.items():
             value, parser = given.pop(option), self._parsers[option]
@@ -180,7 +187,7 @@ class Heading:
 
 def _with_heading(heading: Heading, parameter: inspect.Parameter) -> inspect.Parameter:
     kind, *metadata = get_args(parameter.annotation)
-    # Several commands share one annotation, so change a copy.
+    # Change a copy of the option, because several commands may share the same annotation.
     option = copy.copy(next(each for each in metadata if isinstance(each, OptionInfo)))
     option.rich_help_panel = heading.text
     return parameter.replace(annotation=Annotated[kind, option])
@@ -210,10 +217,14 @@ def refuse_options(context: typer.Context, target: str, *refused: str | Heading)
 
 
 def command(function: Callable[..., None]) -> Callable[..., None]:
-    """Wraps a function for typer, expanding each `options_from` parameter into its options."""
+    """Wraps a function as a typer command.
+
+    Each parameter that is annotated with `options_from` is expanded into several options.
+    """
     groups: dict[str, OptionGroup] = {}
     parameters = []
-    # Not get_type_hints: in Python 3.10 it hides Annotated inside Optional if the default is None.
+    # Use inspect.signature instead of typing.get_type_hints. In Python 3.10, get_type_hints wraps a
+    # parameter whose default is None in Optional, which hides its Annotated metadata.
     for parameter in inspect.signature(function, eval_str=True).parameters.values():
         metadata = getattr(parameter.annotation, "__metadata__", ())
         group = next((each for each in metadata if isinstance(each, OptionGroup)), None)

@@ -28,19 +28,21 @@ PLOT_SUFFIXES = (".png", ".svg", ".pdf")
 
 
 def discard_stdout() -> None:
-    """Discards further output, after the reader has closed the pipe."""
+    """Redirects standard output to /dev/null, so that writes to a closed pipe no longer fail."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
-    """Turns a user's mistake into one line on stderr and exit code 2."""
+    """Wraps a command, so that a usage error prints one line on stderr and exits with code 2."""
 
     @functools.wraps(command)
     def wrapped(*args: P.args, **kwargs: P.kwargs) -> None:
         try:
             command(*args, **kwargs)
             sys.stdout.flush()
-        except BrokenPipeError:  # the reader, such as `head`, closed the pipe
+        except BrokenPipeError:
+            # The program that reads the output, such as `head`, has closed the pipe. That is not an
+            # error.
             discard_stdout()
             raise typer.Exit(0) from None
         except KeyboardInterrupt:
@@ -50,7 +52,8 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
             where = shown(error.filename or "output")
             typer.echo(f"error: {where}: {shown(error.strerror or error)}", err=True)
             raise typer.Exit(2) from None
-        except (ValueError, ModuleNotFoundError) as error:  # such as an extra that is not installed
+        except (ValueError, ModuleNotFoundError) as error:
+            # A ModuleNotFoundError usually means that an optional dependency is not installed.
             typer.echo(f"error: {shown(error, 5000)}", err=True)
             raise typer.Exit(2) from None
 
@@ -96,7 +99,7 @@ def check_output_files(*, plot: Path | None = None, **others: Path | None) -> No
 
 
 def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
-    """Writes a file that an option asked for, and says so on stderr."""
+    """Writes the output file of the option --``name``, and prints the file's path on stderr."""
     try:
         write(path)
     except OSError as error:
@@ -117,7 +120,8 @@ def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
 
 def save_plot(draw: Callable[[], Any], path: Path) -> None:
     """Draws without a window, and writes the plot to a file."""
-    os.environ.setdefault("MPLBACKEND", "Agg")  # no window is opened, so none is needed
+    # Use a matplotlib backend that needs no display, because the plot only goes to a file.
+    os.environ.setdefault("MPLBACKEND", "Agg")
     from electionlab.plot.saving import save
 
     write_file("plot", path, lambda target: save(draw(), target))
@@ -126,10 +130,12 @@ def save_plot(draw: Callable[[], Any], path: Path) -> None:
 def report_run(
     cluster: Cluster, *, as_json: bool, quiet: bool, show_routine: bool, plot: Path | None
 ) -> NoReturn:
-    """Prints a finished run, plots it if requested, and exits with the matching code."""
+    """Prints a finished run and saves its plot if requested. Exits with 1 if the run failed."""
     trace = cluster.trace
     outcome = outcome_of(cluster)
-    if plot is not None:  # first, because the reader may close the pipe during the text
+    # Save the plot before printing, because printing stops early if the reading program closes the
+    # pipe.
+    if plot is not None:
         save_plot(lambda: trace.plot(zoom=True), plot)
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, show_routine=show_routine)

@@ -1,4 +1,4 @@
-"""The command that shows a story, a case study or an exhibit of the museum: show."""
+"""The command `show`, which presents a narrated election, a case study or a documented bug."""
 
 from __future__ import annotations
 
@@ -148,7 +148,8 @@ class _List(NamedTuple):
     records: Callable[[], list[dict[str, Any]]]
 
 
-#: A test ensures that no two lists, stories, cases or exhibits have the same name.
+#: The lists that `show` can print, by name. `show` looks up lists, stories, cases and exhibits by
+#: the same argument, so a test ensures that all their names differ.
 LISTS = {
     "stories": _List(_print_stories, _story_records),
     "cases": _List(_print_cases, lambda: [_fields(case, _CASE_FIELDS) for case in cases.values()]),

@@ -38,7 +38,8 @@ from electionlab.cluster.replay import load_cluster
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 
-#: Without --until, a run ends when all nodes agree, or this long after the last fault.
+#: Without --until, a run ends when all nodes agree on a leader after the last fault, but at most
+#: this many ms after that fault.
 SETTLE_MS = 5_000.0
 
 _PROTOCOL = Heading("Options for a protocol")
@@ -198,12 +199,19 @@ def run(
 
 
 def _is_file_name(target: str) -> bool:
-    """A protocol's name always means the protocol. Write ./raft for a file with such a name."""
+    """Whether the argument of `run` names a file instead of a protocol.
+
+    A protocol's name always means the protocol, so a file called raft must be given as ./raft.
+    """
     return target not in PROTOCOLS and ("." in target or "/" in target or Path(target).exists())
 
 
 def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
-    """Runs the files, and returns whether all of them now contain their actual output."""
+    """Runs scenario files, and compares their output with the expected output in each file.
+
+    Returns whether all files match. With ``rewrite``, files that differ are updated, and count as
+    matching.
+    """
     differing = False
     for file in files:
         try:

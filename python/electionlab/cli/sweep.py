@@ -41,7 +41,8 @@ _ENTRIES = (
 _EXPERIMENTS = ("cold_start", "leader_crash", "partition", "pause", "rolling_restart", "schedule")
 _SAMPLERS = ("over", "points", "zipped", "latin_hypercube")
 _KEY_PART = r"""[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""
-#: A key such as a.b.c with very many parts costs the TOML parser quadratic time and memory.
+#: Matches a dotted TOML key (a.b.c...) with more than MAX_DEPTH parts. Such keys are rejected,
+#: because the TOML parser needs quadratic time and memory for them.
 _LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{MAX_DEPTH}}}")
 
 
@@ -49,7 +50,7 @@ _LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{MAX_DEPTH}}}")
 
 
 def read_toml(path: Path) -> dict[str, Any]:
-    """The content of a sweep's file.
+    """Reads the TOML file that describes a sweep.
 
     Raises:
         ValueError: It is not valid TOML.
@@ -73,7 +74,10 @@ def read_toml(path: Path) -> dict[str, Any]:
 
 
 def _setting(value: Any) -> Any:
-    """Converts a TOML value. Lists become tuples, and a table with a kind becomes a `Delay`."""
+    """Converts a value from a TOML file to the form that the library expects.
+
+    Lists become tuples, and a table with a "kind" key becomes a `Delay`.
+    """
     if isinstance(value, Mapping):
         if "kind" in value:
             return _delay(value)
@@ -104,7 +108,7 @@ def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 
 def _construct(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
-    """Creates an object from keyword arguments, and reports an unknown one by name."""
+    """Calls ``cls`` with the entries of the TOML table ``name``, and rejects unknown keys."""
     known = inspect.signature(cls).parameters
     for key, value in given.items():
         if key not in known:
@@ -116,7 +120,7 @@ def _construct(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
 
 
 def _network(table: dict[str, Any]) -> Any:
-    """The table [network], with its [[network.links]]."""
+    """Builds a `Network` from the TOML table [network] and its [[network.links]] entries."""
     entries, links = table.pop("links", ()), {}
     for entry in entries if isinstance(entries, tuple) else [entries]:
         if not isinstance(entry, dict) or not {"sender", "receiver"} <= set(entry):
@@ -160,7 +164,10 @@ def _scheduled_action(entry: Any) -> tuple[Any, Any]:
 
 
 def _over(document: Mapping[str, Any]) -> Any:
-    """The points of the sweep, from the one sampler that the file names."""
+    """Returns the parameter combinations that a sweep file describes.
+
+    The file may have only one of the entries over, points, zipped and latin_hypercube.
+    """
     chosen = [sampler for sampler in _SAMPLERS if sampler in document]
     if len(chosen) > 1:
         raise ValueError(f"{' and '.join(chosen)}: give only one of them")
@@ -256,7 +263,7 @@ class _Plot:
     ] = False
 
     def check(self, context: typer.Context) -> None:
-        """Refuses the options that this kind of plot does not use."""
+        """Raises a ValueError for options that do not apply to the selected kind of plot."""
         if self.y and not self.x:
             raise ValueError("--y: needs --x as well")
         if (self.formula or self.pool) and (self.y or not self.x):
@@ -267,7 +274,7 @@ class _Plot:
             refuse_options(context, "a plot without --x", "--statistic", "--formula", "--pool")
 
     def draw(self, result: Sweep) -> Any:
-        """Draws distributions, a heat map or curves."""
+        """Draws distributions by default, curves with --x, or a heat map with --x and --y."""
         if not self.x:
             return result.plot_ecdf(self.measure, log=self.log)
         if self.y:
@@ -384,7 +391,11 @@ def _run_sweep(
 
 
 def table_of(result: Sweep) -> str:
-    """A text table with one row per point: the median and the censored share, with intervals."""
+    """Formats a sweep's result as a text table with one row per point.
+
+    Each row has the median of the main measure and the share of trials that hit the time limit
+    (censored), both with confidence intervals.
+    """
     times = [name for name in ("agreed_ms", "elected_ms") if name in result.measures]
     others = [n for n in result.measures if n not in ("measured", "censored", "violated")]
     wanted = times[:1] or others[:1]

@@ -1,6 +1,7 @@
 """Runs real etcd, ZooKeeper and hashicorp/raft servers, and compares them with the simulation.
 
-Importing this package starts nothing. It looks for the servers when you create a cluster.
+Importing this package starts nothing. The server programs are located only when you create a
+cluster.
 """
 
 import lazy_loader

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _WAIT_POLL_S = 0.02
-#: How often external members, which were not started here, are asked for their role.
+#: How often servers that this process did not start are asked for their role, in seconds.
 _STATUS_POLL_S = 0.05
 
 
@@ -38,13 +38,13 @@ def wall_and_mono_ns() -> tuple[int, int]:
 
 
 class RealCluster(ABC):
-    """Real servers as child processes on loopback, in a temporary folder.
+    """Runs real servers as child processes on the loopback interface, in a temporary folder.
 
     Use it in a ``with`` statement, which always stops the servers at the end. They also stop if
     this process is killed. Members are numbered from 1.
 
     Existing servers, given as ``endpoints``, are only observed. Each is asked for its role twenty
-    times a second. You can hold contests on them, but you cannot inject faults.
+    times a second. You can run client elections (`Contest`) on them, but you cannot inject faults.
 
     Attributes:
         nodes: The number of members.
@@ -57,7 +57,8 @@ class RealCluster(ABC):
     protocol = ""
     #: The time limit for starting all members.
     start_within_s = 60.0
-    #: A slow disk affects only the files whose names end like this.
+    #: The simulated slow disk delays syncs only for files whose names end with this suffix. An
+    #: empty suffix matches all files.
     _slowed_suffix = ""
 
     def __init__(
@@ -97,7 +98,10 @@ class RealCluster(ABC):
 
     @abstractmethod
     def _prepare(self) -> Sequence[dict[str, int]]:
-        """Writes configurations and sets `endpoints`; returns the links between members."""
+        """Writes the members' configuration files and sets `endpoints`.
+
+        Returns the ports that the proxy must forward, in the form that `ProxiedLinks` takes.
+        """
 
     @abstractmethod
     def _argv(self, node: int) -> Sequence[str]:
@@ -105,13 +109,13 @@ class RealCluster(ABC):
 
     @abstractmethod
     def is_ready(self, node: int) -> bool:
-        """Whether a member serves clients: it leads, or follows a leader."""
+        """Whether a member can serve clients, because it is the leader or follows one."""
 
     @abstractmethod
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
-        """A member's view after an event in its log, or None if the view is unchanged."""
+        """Returns a member's role, leader and epoch after a log event, or None if unchanged."""
 
     @abstractmethod
     def status(self, node: int) -> tuple[str, int, int]:
@@ -151,7 +155,7 @@ class RealCluster(ABC):
         return self
 
     def _start_polling(self) -> Self:
-        """Starts one thread per external member, which polls its role."""
+        """Starts one polling thread for each server that this process did not start."""
         self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
         self._stopping.clear()
         for node in range(1, self.nodes + 1):
@@ -225,7 +229,7 @@ class RealCluster(ABC):
 
     @property
     def processes(self) -> Processes:
-        """The processes.
+        """The manager of the servers' child processes.
 
         Raises:
             ServerError: The cluster is not running, or its servers were not started here.
@@ -239,7 +243,9 @@ class RealCluster(ABC):
     def _launch(self, node: int) -> None:
         argv, delay = self._argv(node), self._delay_file(node)
         if "write_delay_ms" in self.system:
-            if not delay.exists():  # a restart does not repair the disk
+            # Set the initial delay only on the first launch, so that a restart keeps a delay that
+            # `set_disk` has changed.
+            if not delay.exists():
                 slow_disk.set_delay(delay, self.system["write_delay_ms"])
             script = [sys.executable, "-I", "-S", slow_disk.__file__]
             argv = [*script, str(delay), self._slowed_suffix, *argv]
@@ -284,7 +290,7 @@ class RealCluster(ABC):
         return at
 
     def crash(self, node: int | str = "leader") -> int:
-        """Kills a member with SIGKILL: it keeps its disk and loses everything else.
+        """Kills a member with SIGKILL, so that it loses all state except its files on disk.
 
         Args:
             node: Its number, or "leader".
@@ -338,7 +344,7 @@ class RealCluster(ABC):
         self._paused.discard(node)
 
     def set_disk(self, node: int | str, write_delay_ms: float) -> int:
-        """Sets how long a member's syncs take, including any that it is already waiting for.
+        """Sets how long a member's disk syncs take, including syncs that are already waiting.
 
         A very long delay stalls the disk, and a short one ends the stall.
 
@@ -390,7 +396,7 @@ class RealCluster(ABC):
         self._record("cut", fields={"from": [a], "to": [b], "both_ways": both_ways})
 
     def set_jitter(self, jitter_ms: float) -> None:
-        """Makes every link hold each batch of data for a random time of up to ``jitter_ms``."""
+        """Makes the proxy delay each piece of data by a random time of up to ``jitter_ms``."""
         self._require_links().send({"jitter_s": milliseconds("jitter_ms", jitter_ms) / 1e3})
 
     def heal(self) -> None:
@@ -456,7 +462,7 @@ class RealCluster(ABC):
 
     @property
     def trace(self) -> ObservedTrace:
-        """The roles and epochs from the members' logs, and the faults that were injected."""
+        """A trace of each member's roles and epochs over time, and of the injected faults."""
         if not self._running:
             if not hasattr(self, "_final_trace"):
                 raise ServerError("the cluster was never started")

@@ -1,4 +1,4 @@
-"""The script that runs one contender of a `Contest` in its own process.
+"""The script for one client process that competes for leadership in a `Contest`.
 
 It campaigns, and then works for as long as it leads. It prints each event as a JSON line, with the
 time on the monotonic clock that all processes share. SIGUSR1 makes it resign, and SIGTERM ends it.
@@ -18,7 +18,8 @@ from typing import Any
 def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
     """Prints an event that happened at ``at_ns``, which is now by default."""
     mono_ns = time.monotonic_ns() if at_ns is None else at_ns
-    # One write for the whole line, because the thread that renews the lease also logs.
+    # Write the whole line in one call, so that it cannot interleave with a line from the thread
+    # that renews the lease.
     sys.stdout.write(json.dumps({"mono_ns": mono_ns, "kind": kind, **fields}) + "\n")
     sys.stdout.flush()
 
@@ -27,13 +28,13 @@ class KazooRenewalLogger(logging.Handler):
     """Logs a renewal whenever kazoo sends a request, because any request renews the session."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Matches the line that kazoo logs before each request, including pings."""
+        """Logs a renewal if the record is kazoo's notice that it sends a request or a ping."""
         if str(record.msg).startswith("Sending request"):
             log("renews")
 
 
 def make_election(plan: dict[str, Any]) -> Any:
-    """Creates the election object for the plan's recipe."""
+    """Creates the election client that ``plan["recipe"]`` names, with renewal logging."""
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
         from electionlab.real.recipes import flawed
@@ -42,7 +43,8 @@ def make_election(plan: dict[str, Any]) -> Any:
 
         logger = logging.getLogger("kazoo.client")
         logger.addHandler(KazooRenewalLogger())
-        logger.setLevel(5)  # kazoo's own level for pings
+        # kazoo logs its pings at level 5, which is below DEBUG.
+        logger.setLevel(5)
         logger.propagate = False
         zookeeper_recipes: dict[str, Any] = {
             "zookeeper": ZooKeeperElection,
@@ -84,7 +86,7 @@ def write(storage: str, name: str, token: int) -> bool:
 
 
 def describe(error: Exception, endpoints: list[str]) -> str:
-    """An error as text for the trace, which must not reveal the servers' addresses."""
+    """Formats an error for the trace, with each server's address replaced by its number."""
     text = f"{type(error).__name__} {error}".strip()
     for number, endpoint in enumerate(endpoints, start=1):
         text = text.replace(endpoint, f"server {number}")
@@ -102,7 +104,8 @@ def contend(plan: dict[str, Any]) -> None:
             log("waits")
             try:
                 token = election.campaign()
-            except Exception as error:  # the servers are unreachable, or the session expired
+            except Exception as error:
+                # Start over, because the servers are unreachable or the session has expired.
                 log("error", error=describe(error, plan["endpoints"]))
                 election.abandon()
                 time.sleep(0.1)
@@ -110,7 +113,9 @@ def contend(plan: dict[str, Any]) -> None:
             log("leads", token=token, granted_s=getattr(election, "granted_s", None))
             while election.leads and "resign" not in requests:
                 log("works")
-                time.sleep(plan["work_ms"] / 1e3)  # between the check and the write
+                # Simulate work between the leadership check and the write. Leadership can be lost
+                # in this gap.
+                time.sleep(plan["work_ms"] / 1e3)
                 log("writes")
                 try:
                     accepted = write(plan["storage"], plan["name"], token)

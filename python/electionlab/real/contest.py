@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _CONTENDER = Path(__file__).with_name("contender.py")
-#: The recipes, and the service that each needs.
+#: The names of the client-side election algorithms (recipes), and the service that each runs on.
 RECIPES = {
     "etcd": "etcd",
     "zookeeper": "zookeeper",
@@ -209,7 +209,7 @@ class Contest:
 
     @property
     def endpoints(self) -> list[str]:
-        """The servers' own addresses, "host:port"."""
+        """The servers' direct addresses as "host:port", which bypass any proxy."""
         return (
             list(self._cluster.endpoints) if self._cluster is not None else self._external_endpoints
         )
@@ -265,7 +265,8 @@ class Contest:
             "rest_s": self.rest_s, "storage": self.storage.address,
         }  # fmt: skip
         self._launched[node] = time.monotonic_ns()
-        # The client library's path, and the credentials for existing servers.
+        # Pass on this process's import path, so that the child finds the client library. Also pass
+        # on the credentials for servers that were not started here.
         env = {"PYTHONPATH": ":".join(p for p in sys.path if p)} | discovery.credentials()
         self.processes.start(
             f"contender{node}", [sys.executable, str(_CONTENDER), json.dumps(plan)], env=env
@@ -299,7 +300,7 @@ class Contest:
 
     @property
     def processes(self) -> Processes:
-        """The processes.
+        """The manager of the contenders' child processes.
 
         Raises:
             ServerError: The contest is not running.
@@ -355,7 +356,8 @@ class Contest:
 
         def try_to_pause() -> bool:
             nonlocal paused
-            # The leader may change while we wait for it to work.
+            # Look up the leader again on each try, because it may change while we wait for it to
+            # start working.
             for contender in self.leaders[-1:] if node == "leader" else [paused]:
                 if before_write and not is_working(contender):
                     continue
@@ -364,7 +366,9 @@ class Contest:
                     paused = contender
                     self._record("pause", paused, at_ns=when["mono_ns"])
                     return True
-                self.processes.signal(f"contender{contender}", signal.SIGCONT)  # it was too late
+                # The contender had already finished its work when it was frozen, so resume it and
+                # try again.
+                self.processes.signal(f"contender{contender}", signal.SIGCONT)
             return False
 
         paused = self._resolve(node)
@@ -416,7 +420,9 @@ class Contest:
                 mono_ns, kind = int(event["mono_ns"]), str(event["kind"])
                 token = int(event.get("token") or 0)
             except (ValueError, TypeError, KeyError, AttributeError):
-                continue  # a library printed this line, or a killed process left it unfinished
+                # Skip lines that are not events. A library may have printed them, or a killed
+                # process may have left them unfinished.
+                continue
             found.append(ContenderEvent(mono_ns, node, kind, token, str(event.get("error", ""))))
         self._read[node] = (read, found)
         return found
@@ -438,7 +444,8 @@ class Contest:
             states = [
                 event
                 for event in self._events_of(node)
-                if event.mono_ns > self._launched[node]  # since its last start
+                # Ignore events from before the contender's latest start.
+                if event.mono_ns > self._launched[node]
                 and event.kind in ("waits", "leads", "resigns", "stops", "ends")
             ]
             if states and states[-1].kind == "leads":
@@ -470,7 +477,7 @@ class Contest:
         return others[-1]
 
     def wait_ready(self, within_s: float = 30.0) -> None:
-        """Waits until every running contender leads or waits.
+        """Waits until every running contender has started to campaign or has become leader.
 
         Raises:
             ServerError: That takes longer than ``within_s`` seconds.
@@ -530,7 +537,7 @@ class Contest:
 
     @property
     def trace(self) -> ObservedTrace:
-        """The events observed so far. The trace's epochs are the fencing tokens."""
+        """A trace of the events so far, in which each leader's fencing token is its epoch."""
         if self._processes is None:
             if not hasattr(self, "_final_trace"):
                 raise ServerError("the contest was never started")

@@ -41,7 +41,8 @@ class EtcdCluster(RealCluster):
     """
 
     protocol = "etcd"
-    #: etcd 3.4 also has "capnslog", a plain text format with times in whole seconds.
+    #: The value of etcd's --logger flag. etcd 3.4 also accepts "capnslog", a plain text format with
+    #: times in whole seconds.
     logger = "zap"
     _format = ETCD
     _slowed_suffix = ".wal"
@@ -69,7 +70,8 @@ class EtcdCluster(RealCluster):
         self.pre_vote = bool(pre_vote)
         self.durable = bool(durable)
         self.server = discovery.etcd(program)
-        # Versions before 3.4.10 lack the flag, so they always wait for the disk.
+        # etcd has the flag --unsafe-no-fsync only from version 3.4.10, so older versions always
+        # wait for the disk.
         has_flag = [int(n) for n in re.findall(r"\d+", self.server.version)[:3]] >= [3, 4, 10]
         syncs = self.durable or write_delay_ms is not None
         self._no_fsync = ("--unsafe-no-fsync",) if has_flag and not syncs else ()
@@ -84,7 +86,7 @@ class EtcdCluster(RealCluster):
 
     @property
     def min_ttl_s(self) -> int:
-        """The shortest lease that the servers grant, in s: 1.5 election timeouts, rounded up.
+        """The shortest lease that etcd grants, in seconds: 1.5 election timeouts, rounded up.
 
         Raises:
             ServerError: The servers were not started here, so their settings are unknown.
@@ -153,7 +155,8 @@ class EtcdCluster(RealCluster):
         if self.external:
             self.system["server"] = f"etcd {status['version']}"
         role = "leader" if own == leads else "follower"
-        # The leader is unknown if its endpoint was not given.
+        # The leader's number is 0 if there is no leader, and -1 if the leader is not among the
+        # known endpoints.
         leader = self._ids.get(f"{leads:x}", -1 if leads else 0)
         return role, leader, int(status.get("raftTerm", 0))
 

@@ -15,7 +15,7 @@ from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery
 from electionlab.real.harness.zookeeper_auth import connect
 
-#: The pattern is ZooKeeper's default.
+#: The logging configuration of the servers. It uses ZooKeeper's default line format.
 _LOGBACK = """<configuration>
   <appender name="out" class="ch.qos.logback.core.ConsoleAppender"><encoder>
     <pattern>%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n</pattern>
@@ -88,7 +88,7 @@ class ZooKeeperEnsemble(RealCluster):
 
     @property
     def min_session_ms(self) -> int:
-        """The shortest session that the servers grant: two ticks."""
+        """The shortest session timeout that the servers grant, which is two ticks."""
         return 2 * self.tick_ms
 
     def expired_ns(self, after_ns: int) -> int | None:
@@ -181,7 +181,9 @@ class ZooKeeperEnsemble(RealCluster):
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
-        if self.nodes == 1:  # standalone: no peers, no elections, no epochs
+        if self.nodes == 1:
+            # A standalone server holds no elections, so it counts as leader in epoch 0 as soon as
+            # it listens.
             return (
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
             )

@@ -1,9 +1,9 @@
-"""Parameter sweeps: their points, their results and their statistics.
+"""Parameter sweeps, which repeat an experiment for many parameter values and summarise it.
 
-`electionlab.sweep` runs many trials at each point and returns a `Sweep`. `grid`, `zipped` and
-`latin_hypercube` choose the points, and `Precision` chooses the number of trials. The module
-`formulas` has closed-form results to compare with, and `electionlab.experiments` says what happens
-in a trial.
+`electionlab.sweep` runs many trials at each point (one combination of parameter values) and returns
+a `Sweep`. `grid`, `zipped` and `latin_hypercube` choose the points, and `Precision` chooses the
+number of trials. The module `formulas` has closed-form results to compare with, and
+`electionlab.experiments` says what happens in a trial.
 """
 
 import lazy_loader

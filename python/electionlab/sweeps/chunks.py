@@ -1,6 +1,7 @@
-"""Runs a sweep's trials in chunks, on local threads or on the caller's executor.
+"""Runs a sweep's trials in batches (chunks), on local threads or on the caller's executor.
 
-Chunk sizes affect only speed, because a trial depends only on its point and its number.
+Chunk sizes affect only speed, because a trial depends only on its parameter values and its trial
+number.
 """
 
 from __future__ import annotations
@@ -27,15 +28,18 @@ Columns = dict[str, npt.NDArray[Any]]
 #: The columns that every result has, in addition to the requested measures.
 FLAGS = ("measured", "censored", "violated")
 
-#: The target duration of a chunk in seconds. Chunks are short on local threads, and long with
-#: another executor or a journal, where each chunk has more overhead.
+#: The target duration of one batch of trials (a chunk), in seconds. SHORT_S applies on local
+#: threads. LONG_S applies with another executor or a journal file, because each chunk then has more
+#: overhead.
 SHORT_S, LONG_S = 0.04, 0.4
-#: The number of trials in a point's first chunk, and the maximum growth factor for later chunks.
+#: The first batch of trials (chunk) of a point has FIRST_TRIALS trials. A later chunk has at most
+#: GROWTH times as many trials as the largest chunk so far.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
-#: How many times a chunk is retried after its worker has died.
+#: How many times a batch of trials is retried after its worker process has died.
 MAX_RETRIES = 8
-#: The interval for polling Ctrl-C, and how long running chunks may then take to end, in seconds.
+#: A sweep checks for Ctrl-C every POLL_S seconds. After Ctrl-C, it waits up to LAST_S seconds for
+#: the trials that are still running.
 POLL_S, LAST_S = 0.01, 0.06
 
 
@@ -91,7 +95,9 @@ def run_chunk(
     measures: tuple[str, ...] | None,
     keep_going: Callable[[int], bool] | None = None,
 ) -> tuple[Columns, float]:
-    """Runs a range of trials of one point. Executors call this, possibly in another process.
+    """Runs a range of trials that share the same parameter values.
+
+    Executors call this function, possibly in another process.
 
     Returns:
         The requested columns for the finished trials, and the elapsed time in seconds.
@@ -113,11 +119,12 @@ def run_chunk(
 
 @dataclasses.dataclass
 class Progress:
-    """A point's pending, running and finished trials."""
+    """Tracks the pending, running and finished trials of one point (parameter combination)."""
 
     point: Point
     first: int
-    #: The end (exclusive) of the range of trials to run. It grows until the precision is reached.
+    #: The end (exclusive) of the range of trial numbers to run. If the caller asked for a
+    #: precision, the target is raised until the estimate is precise enough.
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)
@@ -126,7 +133,10 @@ class Progress:
     last_trials: int = 0
 
     def plan(self) -> None:
-        """Records the ranges of trials that still have to run. No chunk may be running."""
+        """Recomputes the ranges of trials that still have to run.
+
+        Call this only while none of the point's trials is running.
+        """
         self.open_ranges = []
         at = self.first
         for start, size in sorted((s, size_of(c)) for s, c in self.chunks.items()):
@@ -137,7 +147,10 @@ class Progress:
             self.open_ranges.append((at, self.target - at))
 
     def take(self, wanted_s: float) -> tuple[int, int]:
-        """Reserves a chunk that should take about ``wanted_s`` seconds. Returns (first, count)."""
+        """Reserves a batch of trials that should take about ``wanted_s`` seconds to run.
+
+        Returns the number of the first trial and the number of trials.
+        """
         first, left = self.open_ranges.pop(0)
         played = self.point.work is not None and self.point.work.function is not None
         limit = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
@@ -153,7 +166,7 @@ class Progress:
 
 
 def size_of(columns: Columns) -> int:
-    """How many trials a chunk holds."""
+    """Returns the number of trials in a table of results."""
     return len(columns["measured"])
 
 
@@ -172,7 +185,7 @@ def _workers(executor: Any) -> int:
 
 
 class Runner:
-    """Submits chunks to an executor and collects their results.
+    """Submits batches of trials (chunks) to an executor and collects their results.
 
     Args:
         executor: Any ``concurrent.futures.Executor``, a Dask ``Client``, or None for local threads.
@@ -207,11 +220,11 @@ class Runner:
 
     @property
     def busy(self) -> int:
-        """How many chunks are running."""
+        """The number of batches of trials that were submitted and are not yet collected."""
         return len(self._pending)
 
     def submit(self, progress: Progress, first: int, count: int, losses: int = 0) -> None:
-        """Starts a chunk."""
+        """Submits ``count`` trials, starting with trial number ``first``, as one batch."""
         work = progress.point.work
         args: list[Any] = [work, progress.point.seed, first, count, self._measures]
         if self._own:
@@ -221,9 +234,10 @@ class Runner:
         future.add_done_callback(self._ended.put)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
-        """Waits for a chunk to end. Returns None on a timeout or if the chunk is retried.
+        """Waits for a batch of trials to finish, and returns its result.
 
-        The result is (the point's progress, first trial, requested trials, columns, seconds).
+        The result is (the point's progress, first trial, requested trials, columns, seconds). It is
+        None on a timeout, or if the batch was lost and has been submitted again.
 
         Raises:
             Exception: Any exception that the chunk raised.
@@ -238,7 +252,7 @@ class Runner:
         progress, first, count, losses = entry
         error = future.exception()
         if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_RETRIES:
-            # Dask has used up its own retries, so submit the chunk again.
+            # The worker died and Dask has used up its own retries, so submit these trials again.
             self.submit(progress, first, count, losses + 1)
             return None
         progress.running -= 1
@@ -252,14 +266,14 @@ class Runner:
         return progress, first, count, columns, seconds
 
     def stop(self) -> None:
-        """Asks chunks on local threads to stop soon, and cancels those that have not started."""
+        """Asks trials on local threads to stop soon, and cancels batches that have not started."""
         self._stop.set()
         for future in list(self._pending):
             if future.cancel():
                 self._pending.pop(future, None)
 
     def close(self) -> None:
-        """Shuts down without waiting. Chunks that are still running end on their own."""
+        """Shuts down without waiting. Trials that are still running finish in the background."""
         self.stop()
         if self._own:
             self._pool.shutdown(wait=False, cancel_futures=True)

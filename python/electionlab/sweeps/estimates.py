@@ -31,7 +31,7 @@ class Estimate:
         low: The lower confidence limit, or NaN if it is unknown.
         high: The upper confidence limit, or inf if it lies beyond the trials' horizon.
         trials: The number of trials that the estimate is based on.
-        missing: How many of them ended before the measured event happened.
+        missing: How many of those trials ended before the measured event happened.
     """
 
     value: float
@@ -54,7 +54,10 @@ class Estimate:
 
 
 def level_of(statistic: Any) -> float | None:
-    """Parses a quantile such as 0.99, "median" or "p99.9". Returns None for other statistics."""
+    """Returns the probability of a quantile, such as 0.5 for "median" or 0.99 for "p99".
+
+    A float is returned unchanged. Returns None if the statistic is not a quantile.
+    """
     if statistic == "median":
         return 0.5
     if isinstance(statistic, str):
@@ -73,7 +76,7 @@ def check_statistic(statistic: Any) -> None:
     """Checks that a statistic is valid.
 
     Raises:
-        ValueError: It is invalid; the message says what is allowed.
+        ValueError: The statistic is invalid. The message says what is allowed.
     """
     if callable(statistic) or statistic in ("mean", "share") or level_of(statistic) is not None:
         return

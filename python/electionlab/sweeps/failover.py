@@ -13,7 +13,8 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
 from electionlab.sweeps.run import for_each_seed
 
-#: The delay over loopback, including the time to wake a process. It is assumed, not measured.
+#: The message delay over loopback, including the time to wake the receiving process. These values
+#: are an assumption and were not measured.
 LOOPBACK = Network(one_way_delay_ms=(0.05, 0.3))
 
 
@@ -27,13 +28,17 @@ def simulate_failovers(
     closes: bool = False,
     contenders: int = 0,
 ) -> tuple[NDArray[np.float64], tuple[int, ...]]:
-    """Crashes the leader at a random time in each trial. Returns downtimes and epoch increases."""
+    """Simulates trials in which the leader crashes at a random time.
+
+    Returns the downtimes in ms, and by how much each failover raised the epoch. Trials that find no
+    leader are left out.
+    """
 
     def play(run: int) -> dict[str, float]:
         moments = random.Random(run)
         cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
-        # Start the contenders at random times, so that they are not in phase with the service's
-        # clock.
+        # Restart the competing clients at random times, so that their lease renewals are not in
+        # phase with the periodic expiry check of the lease service.
         for node in range(1, contenders + 1):
             cluster.crash(node)
         for node in range(1, contenders + 1):

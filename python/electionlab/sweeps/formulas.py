@@ -1,4 +1,4 @@
-"""Closed-form results to compare with measured curves.
+"""Formulas that predict election times and message counts, to compare with sweep results.
 
 >>> from electionlab.sweeps import formulas
 >>> formulas.first_timeout_ms(4, (150, 300))
@@ -101,7 +101,7 @@ def chang_roberts_messages(nodes: int) -> float:
 
 
 def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
-    """Mean number of SWIM's protocol periods until somebody probes a member that has crashed.
+    """The mean number of SWIM protocol periods until some member probes a crashed member.
 
     Assumes that no message is lost and that the crash happens at the start of a period. The period
     of the first probe is included, because the member is suspected at its end.
@@ -131,7 +131,9 @@ def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
 def phi(
     silence_ms: npt.ArrayLike, *, mean_ms: npt.ArrayLike, deviation_ms: npt.ArrayLike
 ) -> Array | float:
-    """The suspicion level after a silence, assuming normally distributed heartbeat gaps.
+    """The phi accrual detector's suspicion level after a period without heartbeats.
+
+    The gaps between heartbeats are assumed to be normally distributed.
 
     Args:
         silence_ms: Time since the last heartbeat.
@@ -186,7 +188,10 @@ def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Arra
 
 
 def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
-    """Returns the survival function P(delay > x) for x in ms, and the x where it is not smooth."""
+    """Returns a delay's survival function P(delay > x), and the points where it is not smooth.
+
+    Both x and those points are in ms.
+    """
     spec = dict(delay.spec)
     kind, low = spec["kind"], float(spec.get("min_ms", 0.0))
     if kind == "constant":
@@ -245,7 +250,10 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class NfdQuality:
-    """The quality of service of the failure detector NFD-S, given independent delays and losses.
+    """The speed and accuracy of the failure detector NFD-S (Chen, Toueg and Aguilera, 2002).
+
+    The values assume independent delays and losses. A mistake is a suspicion of a live node. A
+    freshness point is the deadline by which the detector expects a heartbeat.
 
     Attributes:
         detection_bound_ms: The maximum detection time, delta + eta.
@@ -281,7 +289,7 @@ def nfd_s_quality(
     one_way_delay_ms: DelayLike,
     loss_probability: float = 0.0,
 ) -> NfdQuality:
-    """The exact quality of the failure detector NFD-S.
+    """Computes the exact speed and accuracy of the failure detector NFD-S on a given link.
 
     Args:
         heartbeat_interval_ms: The time between heartbeats (eta). Must be above 0.
@@ -314,7 +322,9 @@ def nfd_s_quality(
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
     later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
-    shifts = delta - eta * np.arange(k + 1)  # the age of heartbeat i + j at freshness point i
+    # shifts[j] is the time from sending heartbeat i + j until the deadline (freshness point) of
+    # heartbeat i. It is negative if heartbeat i + j is sent after that deadline.
+    shifts = delta - eta * np.arange(k + 1)
 
     def u(x: Array) -> Array:
         age = shifts[:, None] + x[None, :]
@@ -336,7 +346,8 @@ def nfd_s_quality(
         detection_bound_ms=delta + eta,
         mistake_recurrence_ms=eta / p_s if p_s > 0 else math.inf,
         mistake_duration_ms=area / p_s if p_s > 0 else math.nan,
-        query_accuracy=max(0.0, 1 - area / eta),  # rounding can give a result just below 0
+        # Clamp at 0, because rounding can give a result just below 0.
+        query_accuracy=max(0.0, 1 - area / eta),
         p_0=p_0,
         q_0=q_0,
         p_s=p_s,
@@ -345,7 +356,9 @@ def nfd_s_quality(
 
 
 def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> float:
-    """The silence after which phi reaches a threshold, assuming normally distributed gaps.
+    """The time without heartbeats after which the phi accrual detector reaches a threshold.
+
+    The gaps between heartbeats are assumed to be normally distributed.
 
     Args:
         mean_ms: Mean gap.
@@ -374,7 +387,7 @@ def _range(name: str, value: Any) -> tuple[float, float]:
 
 
 class Setting:
-    """The settings of a sweep point, in the form that formulas need.
+    """Gives formulas access to the protocol, network and fault settings of one sweep point.
 
     Args:
         definition: The definition of one of `electionlab.sweeps.Sweep.points`.
@@ -454,7 +467,11 @@ def _chang_roberts(point: Setting) -> float:
 
 
 def _nfd_s(point: Setting) -> float:
-    """Mean detection time of NFD-S: its next freshness point minus the elapsed time."""
+    """The mean time until the failure detector NFD-S suspects a crashed leader.
+
+    The detector's deadline is one interval plus the freshness shift after the last heartbeat was
+    sent. Part of that time has already passed at the crash.
+    """
     if point.option("detector") != "nfd_s":
         return math.nan
     interval, shift = point.option("heartbeat_interval_ms"), point.option("freshness_shift_ms")
@@ -462,7 +479,10 @@ def _nfd_s(point: Setting) -> float:
 
 
 def _phi(point: Setting) -> float:
-    """The mean detection time of phi accrual, assuming constant delays and so equal gaps."""
+    """The mean time until the phi accrual detector suspects a crashed leader.
+
+    Delays are assumed to be constant, so all gaps between heartbeats are equal.
+    """
     if point.option("detector") != "phi" or point.option("phi_acceptable_pause_ms"):
         return math.nan
     silence = phi_timeout_ms(
@@ -473,8 +493,9 @@ def _phi(point: Setting) -> float:
     return silence + point.delay_ms - point.since_heartbeat_ms
 
 
-#: The formulas for `electionlab.sweeps.Sweep.plot_lines`. Each predicts a point's value, or returns
-#: NaN if it does not apply. docs/guides/sweeps.md says which measure each one predicts.
+#: The formulas that `electionlab.sweeps.Sweep.plot_lines` can draw, by name. Each formula predicts
+#: a measure from a point's settings, or returns NaN if it does not apply. docs/guides/sweeps.md
+#: says which measure each formula predicts.
 FORMULAS: dict[str, Callable[[Setting], float]] = {
     "first_timeout": _first_timeout,
     "split_vote": _split_vote,

@@ -10,7 +10,7 @@ import numpy.typing as npt
 
 from electionlab._util.optional import require
 
-#: Level of every confidence interval.
+#: The confidence level of every interval that this module computes.
 CONFIDENCE = 0.95
 
 Interval = tuple[float, float]
@@ -34,8 +34,8 @@ def _students_t(freedom: int) -> float:
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
     """Returns the indices of a quantile's confidence limits in a sorted sample of this size."""
-    # Compute the binomial distribution from the ratios of its terms, so that `advise` does not need
-    # SciPy.
+    # Compute the binomial distribution here, from the ratios of consecutive terms, so that the
+    # `advise` command works without SciPy.
     k = np.arange(size)
     logs = np.append(0.0, np.cumsum(np.log((size - k) / (k + 1) * level / (1 - level))))
     below = np.cumsum(np.exp(logs - logs.max()))
@@ -71,9 +71,9 @@ def of_mean(values: npt.ArrayLike) -> Interval:
 def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -> Interval:
     """An interval for the mean of bounded values that stays between `low` and `high`.
 
-    Student's t on an unbounded scale, by the delta method: the logit of the mean's place between
-    `low` and `high`, or the logarithm of its distance from `low`. If all values equal one bound,
-    the interval is that single point.
+    It applies Student's t on an unbounded scale, by the delta method. The scale is the logit of the
+    mean's position between `low` and `high`, or the logarithm of its distance from `low` if `high`
+    is infinite. If all values equal one bound, the interval is that single point.
 
     Raises:
         ValueError: A value is out of the range.
@@ -88,7 +88,8 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
     half = (ends[1] - ends[0]) / 2
     if math.isinf(high):
         half /= mean - low
-        if half > 700:  # uninformative, and exp() would overflow
+        if half > 700:
+            # math.exp(half) could overflow, and such a wide interval says nothing anyway.
             return low, math.inf
         return low + (mean - low) * math.exp(-half), low + (mean - low) * math.exp(half)
     place = (mean - low) / (high - low)
@@ -104,8 +105,9 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
 def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
     """An interval for a quantile of any continuous distribution, from order statistics.
 
-    The number of values below the quantile is binomial. Where there are too few values for an end
-    at 95 %, that end is the least or the greatest of them. Unknown (NaN) without values.
+    The number of values below the quantile has a binomial distribution. If there are too few values
+    for a 95 % limit, the smallest or largest value is used instead. Both limits are NaN if there
+    are no values.
     """
     known = np.sort(np.asarray(values, dtype=np.float64))
     if known.size == 0:
@@ -141,7 +143,7 @@ def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
 def of_ratio(above: npt.ArrayLike, below: npt.ArrayLike) -> Interval:
     """A delta-method interval for sum(above) / sum(below) (Cochran, Sampling Techniques, 2.11).
 
-    Unknown (NaN) with fewer than two trials, and when all of `below` is 0.
+    Both limits are NaN if there are fewer than two trials, or if all of `below` is 0.
     """
     y, x = np.asarray(above, dtype=np.float64), np.asarray(below, dtype=np.float64)
     if x.sum() == 0 or y.size < 2:

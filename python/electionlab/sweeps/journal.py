@@ -1,8 +1,9 @@
-"""An append-only file of finished chunks, so that a sweep can resume after a crash.
+"""An append-only file of finished batches of trials, so that a sweep can resume after a crash.
 
 A record consists of a fixed header (magic bytes and sizes), a JSON description, the columns' bytes,
-and a checksum of all these. Each record is synced to disk (fsync) before its chunk is reported as
-done. An incomplete record at the end of the file is truncated when the journal is reopened.
+and a checksum of all these. Each record is synced to disk (fsync) before its batch (chunk) is
+reported as done. An incomplete record at the end of the file is truncated when the journal is
+reopened.
 """
 
 from __future__ import annotations
@@ -30,7 +31,9 @@ from electionlab._util.untrusted import (
 Columns = dict[str, npt.NDArray[Any]]
 
 _MAGIC = b"ELSWEEP1"
-_HEAD = struct.Struct("<8sIQ")  # magic, bytes of JSON, bytes of columns
+# A record's header holds the magic bytes, the size of the JSON description, and the size of the
+# column data.
+_HEAD = struct.Struct("<8sIQ")
 _SUM_BYTES = 16
 #: The maximum size of a record's JSON description. A larger size means that the record is damaged.
 _MAX_JSON = 1 << 26
@@ -57,7 +60,10 @@ def _record(about: Mapping[str, Any], columns: Columns) -> bytes:
 
 
 def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, int] | None:
-    """Parses the record at offset ``at`` as (description, payload, end), or returns None."""
+    """Parses the record at offset ``at`` as (description, payload, end offset).
+
+    Returns None if the record is incomplete or damaged.
+    """
     if at + _HEAD.size > len(data):
         return None
     magic, json_bytes, payload_bytes = _HEAD.unpack_from(data, at)
@@ -87,7 +93,7 @@ def _columns(about: Mapping[str, Any], payload: memoryview, count: int) -> Colum
 
 
 class Journal:
-    """An open journal, locked by this process.
+    """An open file of a sweep's finished trials, which this process has locked.
 
     Args:
         path: The file.
@@ -133,7 +139,7 @@ class Journal:
         return JournalError(f"save={str(self.path)!r}: {why}")
 
     def _read(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
-        """Yields every complete chunk, and then truncates an incomplete record at the end."""
+        """Yields each saved batch of trials, and then truncates an incomplete last record."""
         if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
             raise self._refuse("is not a sweep journal")
         status = os.fstat(self._file)
@@ -143,7 +149,8 @@ class Journal:
         first = _record_at(data, 0)
         if first is None:
             self._refuse_later_records(data, 1)
-            os.ftruncate(self._file, 0)  # the file is new, or its first record is incomplete
+            # Start from scratch, because the file is new or its first record is incomplete.
+            os.ftruncate(self._file, 0)
             self._append(_record({"identity": identity}, {}))
             self._sync_folder()
             return
@@ -164,7 +171,10 @@ class Journal:
         os.lseek(self._file, at, os.SEEK_SET)
 
     def _refuse_later_records(self, data: memoryview, at: int) -> None:
-        """Raises if another record follows an invalid one, because a crash cannot cause that."""
+        """Raises an error if another record follows an invalid record.
+
+        A crash can damage only the last record, so such a file must have been altered.
+        """
         if _MAGIC in bytes(data[at:]):
             raise self._refuse("was altered: a chunk in the middle is damaged")
 
@@ -182,12 +192,15 @@ class Journal:
         os.fsync(self._file)
 
     def chunks(self) -> list[tuple[str, int, int, Columns]]:
-        """Returns the chunks that were read on opening, as (point id, first, count, columns)."""
+        """Hands over the batches of trials that the file held when it was opened.
+
+        Each is (point id, first trial, number of trials, columns). Later calls return nothing.
+        """
         chunks, self._chunks = self._chunks, []
         return chunks
 
     def append(self, point: str, first: int, count: int, columns: Columns) -> None:
-        """Adds a finished chunk; it is on the disk when this returns."""
+        """Appends a finished batch of trials, and returns once it is synced to disk."""
         self._append(_record({"point": point, "first": first, "count": count}, columns))
 
     def close(self) -> None:

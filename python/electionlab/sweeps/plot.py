@@ -28,10 +28,11 @@ from electionlab.sweeps.points import plain_value, shown
 if TYPE_CHECKING:
     from electionlab.sweeps.result import Sweep
 
-# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
+# These colours are the colour-blind-safe palette of Okabe and Ito (2008). Each curve also gets its
+# own marker, so that curves can be told apart in greyscale.
 _COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#000000", "#E69F00", "#56B4E9")
 _MARKS = ("o", "s", "^", "D", "v", "P", "X")
-#: More curves than this would be too hard to tell apart.
+#: The maximum number of curves in one plot. More curves would be too hard to tell apart.
 _MAX_CURVES = len(_COLOURS)
 _CLOSED_FORM = (0, (4, 2))
 
@@ -408,7 +409,10 @@ def _sorted(values: dict[str, Any]) -> dict[str, Any]:
 def _write_cells(
     ax: Axes, values: npt.NDArray[Any], cells: Mapping[tuple[int, int], Estimate]
 ) -> str:
-    """Labels the cells with values and intervals, as far as they fit. Returns a caption suffix."""
+    """Writes each heat map cell's value and confidence interval into the cell, if they fit.
+
+    Returns the text to append to the caption, which is empty unless the intervals were written.
+    """
     known = values[np.isfinite(values)]
     middle = (known.min() + known.max()) / 2 if known.size else 0.0
     figures = {where: style.digits(one.value) for where, one in cells.items()}

@@ -1,6 +1,7 @@
-"""The points of a sweep. Each describes a whole experiment as plain data, with an id and a seed.
+"""Builds the points of a sweep. A point is one combination of the swept parameter values.
 
-A point's seed depends only on the sweep's seed and on the point's own definition.
+Each point describes its whole experiment as plain data, and has an id and a seed. The seed depends
+only on the sweep's seed and on that description.
 """
 
 from __future__ import annotations
@@ -30,15 +31,16 @@ CONFIG = ("write_mode", "one_leader_at_a_time")
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Work:
-    """Everything needed to run a point's trials: the engine's arguments, or a user's function."""
+    """Everything needed to run the trials of one parameter combination, in any process."""
 
     protocol: str | UserProtocol
     nodes: int
     options: dict[str, Any]
     config: dict[str, Any]
     experiment: dict[str, Any]
-    #: The function that runs each trial, or None if the engine does. It gets a cluster of the
-    #: protocol `driven`, or a seed if `driven` is None.
+    #: The user's function that runs each trial, or None if the C++ engine runs the trials. The
+    #: function receives a `Cluster` of the protocol in `driven`, or only a seed if `driven` is
+    #: None.
     function: Callable[..., Any] | None = None
     parameters: dict[str, Any] = dataclasses.field(default_factory=dict)
     driven: Protocol | UserProtocol | None = None
@@ -73,7 +75,7 @@ class Work:
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Point:
-    """One point of a sweep.
+    """One combination of parameter values in a sweep, with the experiment that it defines.
 
     Attributes:
         values: The values of the swept parameters, by name.
@@ -94,7 +96,7 @@ def canonical(value: Any) -> Any:
     """Normalises a setting so that equal settings have equal JSON, such as 5.0 and 5."""
     if isinstance(value, (str, bool)) or value is None:
         return value
-    # This is a fast path for the most common case.
+    # Handle plain dictionaries with string keys first, for speed, because they are the most common.
     if isinstance(value, dict) and all(type(key) is str for key in value):
         return {key: canonical(value[key]) for key in sorted(value)}
     if isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
@@ -105,7 +107,8 @@ def canonical(value: Any) -> Any:
         return {str(key): canonical(value[key]) for key in sorted(value, key=str)}
     if isinstance(value, (list, tuple)):
         return [canonical(item) for item in value]
-    if hasattr(value, "item"):  # a NumPy number
+    if hasattr(value, "item"):
+        # Convert a NumPy scalar to the equivalent Python number.
         return canonical(value.item())
     return canonical(plain_state(value))
 
@@ -220,7 +223,7 @@ def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
 
 
 def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> OptionsByNode:
-    """The options of single nodes, including those that are swept as "options.NODE.NAME"."""
+    """Returns the option overrides of each node, including swept "options.NODE.NAME" values."""
     by_node = options_by_node(options)
     for path, value in changes.items():
         node, _, name = path.partition(".")
@@ -252,7 +255,10 @@ _PREFIXES = ("network", "machine", "experiment", "faults", "config", "options")
 
 
 def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, Any]]:
-    """Builds a point's `Work` and its definition from the swept values."""
+    """Applies the swept values to the shared settings, to get the experiment for one point.
+
+    Returns the arguments for running the experiment, and its description as plain data.
+    """
     options: dict[str, Any] = {}
     under: dict[str, dict[str, Any]] = {prefix: {} for prefix in _PREFIXES}
     whole: dict[str, Any] = {}
@@ -352,7 +358,7 @@ def make_points(
 
 
 def plain_value(value: Any) -> Any:
-    """A swept value as plain data, for files."""
+    """Converts a swept value to plain data that can be written as JSON."""
     if isinstance(value, (Delay, Link, Machine)):
         return canonical(plain(value))
     if isinstance(value, (Protocol, UserProtocol, Experiment)):

@@ -63,9 +63,9 @@ class Sweep:
     version: str
     common_random_numbers: bool
     interrupted: bool
-    # The chunks of each point, in order, as (number of the first trial, columns). `_cache` holds
-    # each column concatenated over all points, once it has been requested.
+    # The results of each point, as batches of (number of the first trial, columns) in trial order.
     _chunks: tuple[tuple[tuple[int, Columns], ...], ...]
+    # Each column that has been requested so far, concatenated over all points.
     _cache: dict[str, Array] = dataclasses.field(default_factory=dict)
 
     @classmethod
@@ -79,7 +79,7 @@ class Sweep:
         common_random_numbers: bool = False,
         interrupted: bool = False,
     ) -> Sweep:
-        """Builds a result from each point's finished chunks, given in order."""
+        """Builds a result from each point's finished batches of trials, given in trial order."""
         return cls(
             tuple(points),
             seed,
@@ -122,7 +122,7 @@ class Sweep:
         return (self[number] for number in range(len(self.points)))
 
     def __getitem__(self, number: int) -> Sweep:
-        """Returns one point as a `Sweep` whose columns are views of this result's columns."""
+        """Returns the point with this index as a `Sweep` of its own, without copying its data."""
         if not isinstance(number, (int, np.integer)) or not (
             -len(self.points) <= number < len(self.points)
         ):
@@ -216,7 +216,8 @@ class Sweep:
             return _joined(parts, np.int64)
         joined = _joined([table[name] for each in self._chunks for _, table in each])
         at = 0
-        # Replace each chunk's column by a view, so that the values are not stored twice.
+        # Replace each batch's column with a view into the joined array, so that the values are not
+        # stored twice.
         for each in self._chunks:
             for _, table in each:
                 size = len(table[name])
@@ -364,7 +365,10 @@ class Sweep:
         return frame
 
     def _asked(self) -> list[str]:
-        """Returns the measures for the default table, which are the requested ones if any."""
+        """Returns the measures that `to_frame` shows by default.
+
+        These are the measures that the caller selected, or two main ones if all were kept.
+        """
         if set(self.measures) == set(trial_measures):
             return ["elected_ms", "agreed_ms"]
         return [name for name in self.measures if name not in FLAGS]
@@ -389,10 +393,10 @@ class Sweep:
         }
 
     def to_parquet(self, path: str | os.PathLike[str]) -> None:
-        """Writes the trials, points, seed and version. Equal results give identical files.
+        """Saves the result as a Parquet file. Equal results give identical files.
 
-        The columns are those of ``to_frame("trial")``. Needs pyarrow (``pip install
-        electionlab[parquet]``).
+        The columns are those of ``to_frame("trial")``. The metadata holds the points, the seed and
+        the version. This method needs pyarrow (``pip install electionlab[parquet]``).
         """
         require("pyarrow")
         import pyarrow as pa
@@ -421,7 +425,8 @@ class Sweep:
             size = parquet.read_metadata(source)
             if size.num_rows * size.num_columns * 8 > 10**9 + 1000 * source.stat().st_size:
                 raise ValueError(f"{size.num_rows:,} trials are too many for a file of its size")
-            # Read only numbers: one long text, repeated in every row, would fill the memory.
+            # Read only the numeric columns, because a malicious file could exhaust the memory with
+            # one long string that is repeated in every row.
             schema = parquet.read_schema(source)
             untrusted.check_printable("a column", schema.names)
             numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
@@ -473,7 +478,7 @@ class Sweep:
     # --- joining ----------------------------------------------------------------------------------
 
     def __add__(self, other: Any) -> Sweep:
-        """Combines two results, which may add trials, points or both.
+        """Combines two results into one that has the points and trials of both.
 
         Raises:
             ValueError: Seed, version, measures or swept names differ, or both have the same trials.

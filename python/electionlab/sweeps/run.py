@@ -35,7 +35,8 @@ from electionlab.sweeps.result import Sweep
 if TYPE_CHECKING:
     import os
 
-#: By default, `Precision` doubles ``trials`` at most this many times.
+#: By default, the stopping rule `Precision` doubles a point's number of trials at most this many
+#: times.
 MAX_DOUBLINGS = 10
 
 
@@ -188,7 +189,10 @@ def _default_experiment(protocol: Protocol | UserProtocol) -> Experiment:
 def _measures(
     base: Base, measures: Sequence[str] | None, until: Precision | None
 ) -> tuple[str, ...] | None:
-    """Returns the columns to keep, or None for all. Validates the names if they are known yet."""
+    """Returns the names of the result columns to keep, or None to keep all.
+
+    The names are validated here if the experiment declares its measures in advance.
+    """
     known = base.experiment.measures
     wanted = [] if until is None else [until.measure]
     if measures is not None:
@@ -235,10 +239,10 @@ def for_each_seed(
 
 
 def complete(found: Sweep) -> Columns:
-    """Returns a sweep's columns, for a study that cannot use an interrupted sweep.
+    """Returns a sweep's columns by name, but only if the sweep ran to completion.
 
     Raises:
-        KeyboardInterrupt: Ctrl-C ended it early.
+        KeyboardInterrupt: Ctrl-C ended the sweep early.
     """
     if found.interrupted:
         raise KeyboardInterrupt
@@ -257,7 +261,10 @@ def _run_points(
     until: Precision | None = None,
     journal: Journal | None = None,
 ) -> Sweep:
-    """Runs the trials of all points. Every batch of trials in the package goes through here."""
+    """Runs the trials of all points, and returns the results.
+
+    Both `sweep` and `for_each_seed` run their trials through this function.
+    """
     states = [Progress(point, first, first + trials) for point in points]
     try:
         run = _Run(runner, journal, states, until, trials)
@@ -277,7 +284,7 @@ def _run_points(
 
 
 class _Run:
-    """Submits chunks to a runner until every point has enough trials."""
+    """Submits batches of trials to a runner until every point of the sweep has enough trials."""
 
     def __init__(
         self,
@@ -300,14 +307,14 @@ class _Run:
             self._load_journal(journal)
 
     def _load_journal(self, journal: Journal) -> None:
-        """Loads the journal's finished chunks, so that their trials do not run again."""
+        """Loads the finished trials from the journal file, so that they do not run again."""
         known = {state.point.id: state for state in self._states}
         for point, first, _, columns in journal.chunks():
             if point in known:
                 known[point].chunks[first] = columns
 
     def kept(self, state: Progress) -> list[tuple[int, Columns]]:
-        """Returns a point's finished chunks in order, trimmed to the requested range of trials."""
+        """Returns a point's finished batches in order, trimmed to the requested trial numbers."""
         found = []
         at = state.first
         for first, columns in sorted(state.chunks.items(), key=lambda item: item[0]):
@@ -324,7 +331,10 @@ class _Run:
         return sum(size_of(columns) for _, columns in self.kept(state))
 
     def _enough(self, state: Progress) -> bool:
-        """Whether a point that has reached its target is done. If not, the target is doubled."""
+        """Returns whether a point needs no more trials, once its planned trials have finished.
+
+        If the estimate is not yet precise enough, this doubles the planned number of trials.
+        """
         while self._until is not None:
             count = state.target - state.first
             if count >= self._cap or self._precise(state):
@@ -351,7 +361,8 @@ class _Run:
             if state.open_ranges or not self._enough(state):
                 waiting.append(state)
         self._finished = sum(self._done(state) for state in self._states)
-        waiting.reverse()  # the list is used as a stack, so put the first point on top
+        # Points are taken from the end of the list, so reverse it to start with the first point.
+        waiting.reverse()
         while waiting or self._runner.busy:
             while waiting and self._runner.busy < self._runner.slots:
                 state = waiting[-1]
@@ -366,7 +377,7 @@ class _Run:
         return False
 
     def _collect(self, timeout_s: float, waiting: list[Progress] | None) -> None:
-        """Waits up to ``timeout_s`` for a chunk to finish, and stores its results."""
+        """Waits up to ``timeout_s`` for a batch of trials to finish, and stores its results."""
         ended = self._runner.next(timeout_s)
         if ended is None:
             return
@@ -387,7 +398,7 @@ class _Run:
             waiting.append(state)
 
     def _drain(self) -> None:
-        """After Ctrl-C, collects the chunks that finish within `LAST_S` and abandons the others."""
+        """After Ctrl-C, collects trials that finish within `LAST_S` and abandons the rest."""
         self._runner.stop()
         end = time.monotonic() + LAST_S
         while self._runner.busy and time.monotonic() < end:

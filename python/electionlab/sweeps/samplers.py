@@ -108,7 +108,9 @@ def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
 def latin_hypercube(
     ranges: Mapping[str, tuple[float, float]], points: int, *, seed: int = 0
 ) -> list[dict[str, Any]]:
-    """Samples points evenly, by splitting each parameter's range into one cell per point.
+    """Chooses random parameter combinations that cover each parameter's range evenly.
+
+    Each range is split into ``points`` equal cells, and each cell is sampled exactly once.
 
     Args:
         ranges: The (min, max) for each parameter name. If both are integers, so are the samples.
@@ -149,7 +151,7 @@ def points_of(over: Any) -> list[dict[str, Any]]:
     """Converts a sweep's ``over`` argument to a list of dicts that all have the same keys.
 
     Raises:
-        ValueError: It is neither a mapping nor a list of dictionaries with the same names.
+        ValueError: ``over`` is neither a mapping nor a list of dictionaries with the same names.
     """
     if isinstance(over, Mapping):
         return grid(over) if over else [{}]

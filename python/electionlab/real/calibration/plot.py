@@ -1,4 +1,4 @@
-"""Downtimes of a real system beside those of its simulation and of the naive model."""
+"""Plots the failover times of a real system next to simulated and naively estimated ones."""
 
 from __future__ import annotations
 
@@ -24,7 +24,9 @@ if TYPE_CHECKING:
 def plot_calibration(
     result: Calibration, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Draws the real, simulated and naive downtimes with their Kolmogorov-Smirnov distances.
+    """Draws the distributions of the real, simulated and naively estimated downtimes.
+
+    The legend gives each model's Kolmogorov-Smirnov distance from the real downtimes.
 
     Args:
         result: What was measured and simulated.
@@ -55,7 +57,7 @@ def plot_calibration(
 
 @sizes.sized
 def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Compares the measured times since the last renewal with their formula.
+    """Plots the measured time from a lease's last renewal to its expiry against a formula.
 
     Args:
         result: A calibration that has a formula.

@@ -1,4 +1,4 @@
-"""The result of a calibration: real and modelled downtimes, and the distance between them."""
+"""Holds real and simulated failover times, and measures how far their distributions differ."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 Floats = npt.NDArray[np.float64]
 #: The reported quantiles: the minimum, the median, the 90th percentile and the maximum.
 QUANTILES = (0.0, 0.5, 0.9, 1.0)
-#: The word for each fault in the printed result.
+#: The verb that describes each fault in the printed result, as in "leader killed".
 FAULTS = {"crash": "killed", "pause": "paused"}
 
 
 @dataclasses.dataclass(frozen=True)
 class Measured:
-    """Downtimes of a real system, before they are compared with anything.
+    """The failover times that were measured on a real system.
 
     Attributes:
         name: What was measured: "etcd", "zookeeper", "etcd-lease" or "zk-session".
@@ -45,7 +45,7 @@ class Measured:
 
     @staticmethod
     def load(path: str | os.PathLike[str]) -> Measured:
-        """Reads what `electionlab study calibrate --json` printed.
+        """Reads measurements from a file with the output of `electionlab study calibrate --json`.
 
         Raises:
             ValueError: The file is not a calibration.
@@ -67,7 +67,7 @@ class Measured:
 
 @dataclasses.dataclass(frozen=True)
 class Formula:
-    """A rule of thumb that predicts a uniformly distributed time since the last renewal.
+    """A predicted uniform distribution for the time from a lease's last renewal to its expiry.
 
     Attributes:
         text: The rule.
@@ -80,7 +80,7 @@ class Formula:
     high_ms: float
 
     def distance(self, values_ms: Floats) -> float:
-        """The Kolmogorov-Smirnov distance of values from the rule."""
+        """The Kolmogorov-Smirnov distance between the values and the predicted distribution."""
         require("scipy")
         from scipy import stats
 
@@ -90,7 +90,9 @@ class Formula:
 
 @dataclasses.dataclass(frozen=True)
 class Calibration:
-    """Downtimes of a real system, of its simulation, and of the naive model.
+    """The downtimes of a real system, compared with a simulation and with a naive model.
+
+    The naive model is what you would expect from the configured timeout alone.
 
     Attributes:
         measured: The measurements from the real system.
@@ -110,7 +112,7 @@ class Calibration:
 
     @property
     def name(self) -> str:
-        """What was calibrated: "etcd", "zookeeper", "etcd-lease" or "zk-session"."""
+        """The name of the measured system: "etcd", "zookeeper", "etcd-lease" or "zk-session"."""
         return self.measured.name
 
     @property
@@ -120,7 +122,7 @@ class Calibration:
 
     @property
     def limit(self) -> float:
-        """The distance that a correct model stays below in 95% of cases.
+        """The Kolmogorov-Smirnov distance that a correct model stays below in 95% of cases.
 
         It is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because there are
         so many simulated runs that their distribution is effectively known.
@@ -139,13 +141,16 @@ class Calibration:
 
     @property
     def formula_distance(self) -> float:
-        """The distance between the times since the last renewal and their rule; NaN without one."""
+        """The Kolmogorov-Smirnov distance between `formula` and the measured lease expiry times.
+
+        It is NaN if there is no formula or no such measurement.
+        """
         if self.formula is None or not len(self.measured.since_renewal_ms):
             return float("nan")
         return self.formula.distance(self.measured.since_renewal_ms)
 
     def interval(self, model_ms: Floats, *, seed: int = 1) -> tuple[float, float]:
-        """A 95% bootstrap interval for the distance between the real downtimes and a model's.
+        """A 95% bootstrap interval for the KS distance between real and modelled downtimes.
 
         Resampling adds its own noise, so the interval lies above the measured distance if the two
         distributions are close.
@@ -229,7 +234,7 @@ class Calibration:
         return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
 
     def plot(self, *, ax: Axes | None = None) -> Axes:
-        """Plots the three distributions; see `electionlab.real.calibration.plot`."""
+        """Plots the real and modelled downtimes; see `electionlab.real.calibration.plot`."""
         from electionlab.real.calibration.plot import plot_calibration
 
         return plot_calibration(self, ax=ax)

@@ -25,7 +25,8 @@ from electionlab.real.etcd import EtcdCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps.failover import simulate_failovers
 
-#: Simulated runs per calibration: enough that the real runs dominate the sampling error.
+#: The default number of simulated runs. It is so large that almost all sampling error comes from
+#: the far fewer real runs.
 TRIALS = 20_000
 #: How often etcd checks for expired leases.
 LEASE_CHECK_MS = 500.0
@@ -37,7 +38,10 @@ LEASE_CHECK_MS = 500.0
 def _fail_leaders(
     cluster: RealCluster, kills: int, settle_ms: float, spread_ms: float, seed: int, fault: str
 ) -> Iterator[tuple[float, int]]:
-    """Injects a fault into one leader after another. Yields the downtime and the epoch's rise."""
+    """Crashes or pauses the current leader ``kills`` times, and repairs it after each failover.
+
+    Yields the downtime in ms, and by how much the failover raised the epoch.
+    """
     moments = random.Random(seed)
     for _ in range(kills):
         before = cluster.wait_leader()
@@ -61,10 +65,11 @@ def _kill_contenders(
     seed: int,
     ended: Callable[[int], int | None],
 ) -> Iterator[tuple[float, float]]:
-    """Kills one leading contender after another, each after it has renewed a few times.
+    """Repeatedly kills the client process that holds leadership, and times each takeover.
 
-    Leases and sessions expire at the server's ticks. So a new leader starts at a tick, and its
-    first renewals are aligned with them. Random waits before kills and restarts remove that bias.
+    Leases and sessions expire only at the server's periodic ticks, so a new leader starts at a tick
+    and its first renewals are aligned with the ticks. Random waits before kills and restarts remove
+    that bias.
 
     Yields:
         The times from the kill to the next leader and from the last renewal to the expiry, in ms.
@@ -76,7 +81,8 @@ def _kill_contenders(
         leader = contest.wait_leader()
         contest.wait_ready()
         time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
-        leader = contest.wait_leader()  # on a busy machine, the leader may have changed
+        # Look up the leader again, because on a busy machine it may have changed during the sleep.
+        leader = contest.wait_leader()
         began = len(contest.crash_takeovers)
         contest.crash(leader)
         contest.wait_leader(120, other_than=leader)
@@ -132,7 +138,8 @@ def measure_etcd(
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates the measured configuration, and compares the downtimes.
 
-    A follower's timeout is T to 2T - 1 ticks of the heartbeat interval, and votes are withheld by
+    In etcd, a follower's timeout is T to 2T - 1 ticks, where a tick is one heartbeat interval. A
+    follower that recently heard from a leader refuses to vote, and it also counts that period in
     ticks. The naive model draws the timeout uniformly from one to two election timeouts, and counts
     no ticks.
     """
@@ -202,7 +209,7 @@ def measure_etcd_lease(
     *, contenders: int = 3, kills: int = 50, ttl_s: int = 2, election_ms: int = 1000, seed: int = 1,
     progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Kills the leader of a contest on a real etcd again and again.
+    """Repeatedly kills the client that leads an election based on leases of a real etcd.
 
     Raises:
         ValueError: An argument is out of range.
@@ -249,7 +256,7 @@ def measure_zk_session(
     *, contenders: int = 3, kills: int = 50, session_ms: int = 2000, tick_ms: int = 200,
     seed: int = 1, progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Kills the leader of a contest on a real ZooKeeper again and again.
+    """Repeatedly kills the client that leads an election based on real ZooKeeper sessions.
 
     Raises:
         ValueError: An argument is out of range.
@@ -292,7 +299,8 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     return Calibration(measured, simulated, naive, text, (), rule)
 
 
-#: For each system, the function that measures its downtimes and the one that simulates them.
+#: For each system, MEASURE has the function that measures its real downtimes. COMPARE has the
+#: function that simulates the same configuration and compares the results.
 MEASURE: dict[str, Callable[..., Measured]] = {
     "etcd": measure_etcd,
     "zookeeper": measure_zookeeper,

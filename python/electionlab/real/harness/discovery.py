@@ -19,7 +19,7 @@ from electionlab.real.harness.install import NotInstalledError, zookeeper_folder
 
 @dataclasses.dataclass(frozen=True)
 class Etcd:
-    """An etcd program.
+    """The path and version of an installed etcd executable.
 
     Attributes:
         program: Its path.
@@ -32,7 +32,7 @@ class Etcd:
 
 @dataclasses.dataclass(frozen=True)
 class ZooKeeper:
-    """A ZooKeeper server.
+    """The paths and versions of an installed ZooKeeper server and of the Java that runs it.
 
     Attributes:
         java: Path of the Java program.
@@ -58,7 +58,7 @@ def _output(*argv: str) -> str:
 
 
 def etcd(program: str | None = None) -> Etcd:
-    """The etcd to use.
+    """Finds the etcd executable, and reads its version.
 
     Args:
         program: Its path. By default, tries $ELECTIONLAB_ETCD, and then the PATH.
@@ -85,7 +85,7 @@ def _etcd_version(program: str) -> str:
 
 
 def zookeeper(folder: str | None = None) -> ZooKeeper:
-    """The ZooKeeper server to use.
+    """Finds ZooKeeper's jars and Java, and reads their versions.
 
     Args:
         folder: The folder of its jars. By default, tries $ELECTIONLAB_ZOOKEEPER, then the folder
@@ -133,7 +133,7 @@ def check_endpoints(endpoints: Sequence[str]) -> None:
     """Checks that ``endpoints`` is a list of addresses.
 
     Raises:
-        ValueError: It is a string, is empty, or one of them is not "host:port".
+        ValueError: ``endpoints`` is a string, is empty, or has an entry that is not "host:port".
     """
     if isinstance(endpoints, str) or not endpoints:
         raise ValueError(f"endpoints={endpoints!r}: must be a list of 'host:port', not empty")
@@ -161,7 +161,10 @@ def require_kazoo() -> None:
 
 
 def credentials() -> dict[str, str]:
-    """The environment variables for TLS and authentication. They never appear in a trace."""
+    """Returns the environment variables that hold TLS settings and credentials.
+
+    Their values are never written to a trace.
+    """
     etcd_names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_USER")
     names = (*etcd_names, *zookeeper_auth.NAMES)
     return {name: os.environ[name] for name in names if name in os.environ}

@@ -19,11 +19,14 @@ from typing import Any
 
 
 class GatewayError(ConnectionError):
-    """No server answered, or one refused the request. It may still have taken effect."""
+    """No server answered the request, or a server refused it.
+
+    The request may still have taken effect.
+    """
 
 
 class _TokenExpiredError(GatewayError):
-    """The credentials' token is no longer valid."""
+    """The authentication token that etcd issued is no longer valid."""
 
 
 def to_json(text: str) -> str:
@@ -42,7 +45,7 @@ def prefix_end(prefix: str) -> str:
 
 
 class Gateway:
-    """Sends requests to the first endpoint that answers.
+    """An etcd client that sends each request to the first endpoint that answers.
 
     Args:
         endpoints: "host:port", or "https://host:port" for TLS.
@@ -68,12 +71,15 @@ class Gateway:
     def _headers(self) -> dict[str, str]:
         user, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
         if user and not self._token:
-            self._token, token = "-", ""  # the request for a token carries none
+            # The placeholder "-" makes the nested call below send no token, and keeps it from
+            # authenticating recursively.
+            self._token, token = "-", ""
             try:
                 answer = self.call("auth/authenticate", {"name": user, "password": password})
                 token = str(answer["token"])
             finally:
-                self._token = token  # after a failure, the next call authenticates again
+                # If authentication failed, the token is empty, so the next call tries again.
+                self._token = token
         return {"Authorization": self._token} if self._token not in ("", "-") else {}
 
     def call(
@@ -91,7 +97,8 @@ class Gateway:
         """
         try:
             return self._call(path, body, timeout_s or self.timeout_s)
-        except _TokenExpiredError:  # tokens expire after some minutes
+        except _TokenExpiredError:
+            # etcd's authentication tokens expire after some minutes, so get a new one and retry.
             self._token = ""
             return self._call(path, body, timeout_s or self.timeout_s)
 
@@ -110,7 +117,8 @@ class Gateway:
                 problem = f"{endpoint}: {response.status} {body_text.strip()[:300]}"
                 if response.status == 401 and headers:
                     raise _TokenExpiredError(problem)
-                if response.status in (400, 401, 403, 404):  # the others would refuse it too
+                if response.status in (400, 401, 403, 404):
+                    # Do not try the other endpoints, because they would refuse this request too.
                     break
             except _TokenExpiredError:
                 raise
@@ -118,7 +126,8 @@ class Gateway:
                 problem = f"{endpoint}: {str(error) or type(error).__name__}"
             finally:
                 link.close()
-            # The next call tries another endpoint first.
+            # Move the failed endpoint to the end of the list, so that the next call tries another
+            # one first.
             self.endpoints.append(self.endpoints.pop(0))
         raise GatewayError(problem)
 

@@ -1,4 +1,4 @@
-"""Builds the small Go programs that run real libraries, and caches them.
+"""Compiles and caches the small Go programs that wrap real libraries, such as hashicorp/raft.
 
 Each program is a folder with ``go.mod`` and ``go.sum``, which pin its modules. The compiler is the
 ``go`` on the PATH.
@@ -17,9 +17,10 @@ from pathlib import Path
 
 from electionlab.real.harness.install import NotInstalledError, cache_folder
 
-#: The programs that are part of the package.
+#: The folder with the sources of the Go programs that come with this package.
 PROGRAMS = Path(__file__).with_name("programs")
-#: These programs mostly wait, so a fast build matters more than inlining or debug information.
+#: Compiler flags that turn off inlining and debug information. The Go programs mostly wait for
+#: timers and messages, so a fast build matters more than fast code.
 _FAST_BUILD = ("-gcflags=all=-l -dwarf=false", "-ldflags=-s -w")
 MIN_VERSION = (1, 26)
 #: With these settings, Go downloads no other toolchain and needs no C compiler.

@@ -23,7 +23,8 @@ ZOOKEEPER_JARS = (
     ("org.xerial.snappy", "snappy-java", "1.1.10.5"),
     ("ch.qos.logback", "logback-classic", "1.3.15"),
 )
-_IVY = Path("/usr/share/java/ivy.jar")  # where Debian puts it
+# Debian's ivy package installs the jar here.
+_IVY = Path("/usr/share/java/ivy.jar")
 
 
 class NotInstalledError(RuntimeError):
@@ -36,7 +37,7 @@ def cache_folder() -> Path:
 
 
 def zookeeper_folder() -> Path:
-    """Where ZooKeeper's jars are put."""
+    """Returns the cache folder for ZooKeeper's jars."""
     return cache_folder() / f"zookeeper-{ZOOKEEPER_VERSION}"
 
 
@@ -65,13 +66,15 @@ def zookeeper() -> Path:
         try:
             os.rename(jars, folder)
         except OSError:
-            if not folder.is_dir():  # otherwise another process has just installed it
+            # If the folder exists now, another process has just installed ZooKeeper, so the failed
+            # rename is harmless.
+            if not folder.is_dir():
                 raise
     return folder
 
 
 def _download(java: str, scratch: Path) -> None:
-    """Puts the jars into scratch/jars."""
+    """Downloads ZooKeeper's jars into the subfolder "jars" of ``scratch``."""
     maven = shutil.which("mvn")
     if _IVY.is_file():
         (scratch / "ivy.xml").write_text(_ivy_file(), encoding="utf-8")

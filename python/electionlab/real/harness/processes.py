@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _SUPERVISOR = Path(__file__).with_name("supervisor.py")
-#: Children inherit only these variables, so proxies, credentials and Java options stay out.
+#: Child processes inherit only these environment variables, so that the user's HTTP proxy settings,
+#: credentials and Java options do not affect them.
 _INHERITED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
 
 
@@ -31,17 +32,19 @@ class ServerError(RuntimeError):
 
 
 class Processes:
-    """Starts and stops named processes through a supervisor, which exits with this process.
+    """Starts and stops named child processes through a separate supervisor process.
 
-    Leaving the context kills them all and removes the folder. That also happens when this process
-    is killed: see `electionlab.real.harness.supervisor`. Safe to use from several threads.
+    Leaving the ``with`` block kills all children and removes their folder. The supervisor does the
+    same if this process is killed (see `electionlab.real.harness.supervisor`). The methods are safe
+    to call from several threads.
 
     Attributes:
         folder: Their temporary folder, mode 0700.
     """
 
     def __init__(self) -> None:
-        self.folder = Path(tempfile.mkdtemp(prefix="electionlab-"))  # 0700
+        # mkdtemp creates the folder with mode 0700, so other users cannot read it.
+        self.folder = Path(tempfile.mkdtemp(prefix="electionlab-"))
         self._lock = threading.Lock()
         self._reservations = contextlib.ExitStack()
         self._supervisor = subprocess.Popen(
@@ -94,15 +97,17 @@ class Processes:
         return int(answer["pid"])
 
     def reserve_ports(self, count: int) -> list[int]:
-        """Returns free loopback ports, which no other instance hands out until this one closes.
+        """Returns free loopback ports, and reserves them until this object is closed.
 
-        They are below the ephemeral range, which the system uses for outgoing connections, so a
-        member that restarts finds its port free.
+        No other `Processes` object hands out a reserved port. The ports are below the ephemeral
+        range, which the system uses for outgoing connections, so a member that restarts finds its
+        port free.
         """
         ports: list[int] = []
         while len(ports) < count:
             address = ("127.0.0.1", 20_000 + secrets.randbelow(12_000))
-            # Holding the UDP port of the same number leaves the TCP port free for the server.
+            # Reserve the port number by keeping the UDP port bound. Other `Processes` objects then
+            # skip this number, while the TCP port stays free for the server.
             with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
                 try:
                     udp.bind(address)
@@ -129,7 +134,7 @@ class Processes:
         return self._ask("signal", name=name, number=int(number))
 
     def kill(self, name: str) -> dict[str, int]:
-        """Sends SIGKILL, as `signal` does."""
+        """Kills a child with SIGKILL, waits for it to exit, and returns the time of the signal."""
         return self.signal(name, signal.SIGKILL)
 
     def stop(self, name: str) -> None:
@@ -150,7 +155,9 @@ class Processes:
                 self._supervisor.stdin.close()
             try:
                 self._supervisor.wait()
-            except BaseException:  # after Ctrl-C, the supervisor still cleans up and exits
+            except BaseException:
+                # Ctrl-C may interrupt the wait. The supervisor still cleans up and exits on its
+                # own, so only reap it if it has already exited.
                 self._supervisor.poll()
                 raise
             finally:

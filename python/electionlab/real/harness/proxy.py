@@ -21,15 +21,17 @@ from pathlib import Path
 from typing import Any
 
 _CHUNK = 1 << 16
-#: ZooKeeper's first message on an election link: a version, an id, a length and "host:port".
+#: Matches the first message that a ZooKeeper member sends on an election connection, which holds a
+#: version, an id, a length and the sender's "host:port". The group captures the port.
 _CALL_BACK = re.compile(rb"\xff{6}\0[\0\1].{12}[\w.]+:(\d{5})", re.DOTALL)
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
 
 
 def _inode(port: int, to_port: int) -> str:
     """The inode of the socket that connects one loopback port to another, or "" if none does."""
-    # Ask for this one socket if the kernel allows it (see sock_diag(7)). Reading the whole table
-    # is so slow that members who keep redialling would delay all other traffic.
+    # Ask the kernel for just this socket if possible (see sock_diag(7)). The fallback reads all of
+    # /proc/net/tcp, which is so slow that members that keep reconnecting would delay all other
+    # traffic.
     with (
         contextlib.suppress(OSError, AttributeError),
         socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
@@ -50,7 +52,10 @@ def _inode(port: int, to_port: int) -> str:
 
 
 class Connection:
-    """A connection from a source to a target. `waited` says whether a cut has stalled it."""
+    """One proxied TCP connection from the member `source` to the member `target`.
+
+    `waited` says whether the connection has had to wait because its link was cut.
+    """
 
     def __init__(self, source: int, target: int) -> None:
         self.source = source
@@ -68,14 +73,16 @@ class Connection:
 
 
 class Proxy:
-    """All links of a cluster."""
+    """Forwards the TCP connections between a cluster's members, and stalls those that are cut."""
 
     def __init__(self, listen: list[dict[str, Any]]) -> None:
         self.listen = listen
-        self.servers: dict[int, asyncio.Server] = {}  # by port
+        # The listening servers, by port.
+        self.servers: dict[int, asyncio.Server] = {}
         self.jitter_s = 0.0
         self.cut: set[tuple[int, int]] = set()
-        self.pids: dict[int, int] = {}  # process -> member
+        # Maps each member's process id to its member number.
+        self.pids: dict[int, int] = {}
         self.changed = asyncio.Event()
         self.connections: set[Connection] = set()
 
@@ -96,7 +103,10 @@ class Proxy:
         return 0
 
     async def serve(self, ends: dict[str, Any]) -> None:
-        """Forwards one port to `target`. Identifies the caller unless `source` is given."""
+        """Listens on the port ``ends["listen"]`` and forwards connections to ``ends["port"]``.
+
+        Unless ``ends["source"]`` names the connecting member, it is identified by its process.
+        """
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             port = writer.get_extra_info("peername")[1]
@@ -162,9 +172,10 @@ class Proxy:
             writer.write_eof()
 
     def redirect(self, data: bytes) -> bytes:
-        """Replaces the port that a ZooKeeper member asks to be called back on with its proxy's.
+        """Rewrites the callback port in a ZooKeeper election message to the matching proxy port.
 
-        Otherwise the call would bypass the proxy, and votes would cross a link that is cut.
+        Otherwise the receiver would connect back to the sender directly, and votes could cross a
+        link that is cut.
         """
         if match := _CALL_BACK.match(data):
             for ends in self.listen:

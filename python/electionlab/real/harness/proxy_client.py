@@ -18,7 +18,7 @@ Direction = tuple[int, int]
 
 
 class ProxiedLinks:
-    """Links between actors that go through a proxy, so that they can be cut and healed.
+    """A client of the TCP proxy process, through which links can be cut and healed.
 
     Args:
         processes: Starts and stops the proxy.
@@ -59,6 +59,6 @@ class ProxiedLinks:
         self.send({"cut": sorted(self.cut)})
 
     def close(self) -> None:
-        """Disconnects from the proxy. The supervisor kills its process."""
+        """Disconnects from the proxy, but leaves it to the supervisor to kill the proxy process."""
         self._answers.close()
         self._socket.close()

@@ -23,32 +23,43 @@ import sys
 import time
 from pathlib import Path
 
-#: By processor: its AUDIT_ARCH, and the system call numbers of seccomp, fsync and fdatasync.
+#: For each CPU architecture, the kernel's AUDIT_ARCH constant and the system call numbers of
+#: seccomp, fsync and fdatasync.
 _CALLS = {"x86_64": (0xC000003E, 317, 74, 75), "aarch64": (0xC00000B7, 277, 82, 83)}
 _PR_SET_NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 _LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
-#: The parts of struct seccomp_notif that matter here: its id, the thread and the first argument.
+#: The fields that are read from the kernel's struct seccomp_notif: the notification id, the calling
+#: thread's id, and the system call's first argument (the file descriptor).
 _NOTIFICATION = struct.Struct("=QI20xQ40x")
-#: How soon a sync that is already waiting notices a new delay.
+#: The delay file is reread at this interval, in seconds, so that a sync that is already waiting
+#: notices a new delay.
 _POLL_S = 0.02
 
 
 def set_delay(path: Path, delay_ms: float) -> None:
-    """Replaces a delay file atomically. The delay also applies to syncs that are waiting."""
+    """Atomically writes a new sync delay to the file that the supervisor process reads.
+
+    The new delay also applies to syncs that are already waiting.
+    """
     draft = path.with_suffix(".new")
     draft.write_text(str(delay_ms))
     draft.replace(path)
 
 
 def _intercept_syncs() -> int:
-    """Installs the filter in this process, and returns the descriptor for its notifications."""
+    """Installs a seccomp filter that intercepts this process's fsync and fdatasync calls.
+
+    Returns the file descriptor on which the kernel reports the intercepted calls.
+    """
     system = os.uname()
     if system.sysname != "Linux" or system.machine not in _CALLS:
         sys.exit(f"write_delay_ms needs Linux on {' or '.join(_CALLS)}")
     architecture, seccomp, fsync, fdatasync = _CALLS[system.machine]
-    program = [  # operation, lines to skip if true and if false, operand
+    # This BPF program reports fsync and fdatasync, and allows all other system calls. Each
+    # instruction is (operation, instructions to skip if true, to skip if false, operand).
+    program = [
         (_LOAD, 0, 0, 4),
         (_JUMP_IF_EQUAL, 0, 3, architecture),
         (_LOAD, 0, 0, 0),
@@ -68,11 +79,16 @@ def _intercept_syncs() -> int:
 
 
 def _supervise(listener: int, lifeline: int, delay_file: Path, suffix: str) -> None:
-    """Answers syncs until the program exits, which closes the other end of the lifeline."""
+    """Completes the program's intercepted syncs, after the delay, until the program exits.
+
+    ``lifeline`` is a pipe whose other end the program holds, so it closes on that exit.
+    """
     import fcntl
 
     def finish(call: int) -> None:
-        with contextlib.suppress(FileNotFoundError):  # a signal has interrupted the call
+        # The kernel reports ENOENT if a signal has interrupted the sync, which then needs no
+        # answer.
+        with contextlib.suppress(FileNotFoundError):
             fcntl.ioctl(listener, _SEND, struct.pack("=Q16x", call))
 
     waiting: list[tuple[float, int]] = []
@@ -99,7 +115,7 @@ def _supervise(listener: int, lifeline: int, delay_file: Path, suffix: str) -> N
 
 
 def main() -> None:
-    """Forks the supervisor and becomes the program."""
+    """Forks the process that delays syncs, and then replaces this process with the program."""
     delay_file, suffix, *argv = sys.argv[1:]
     listener = _intercept_syncs()
     lifeline, held = os.pipe()
@@ -108,7 +124,9 @@ def main() -> None:
         _supervise(listener, lifeline, Path(delay_file), suffix)
         return
     os.set_inheritable(held, True)
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and exec would keep that
+    # Python ignores SIGPIPE, and the program would inherit that across exec, so restore the
+    # default.
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     os.execvp(argv[0], argv)
 
 

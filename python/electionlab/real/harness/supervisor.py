@@ -28,7 +28,7 @@ _GRACE_PERIOD_S = 3.0
 
 
 class Supervisor:
-    """Owns the child processes. A command names one of these methods."""
+    """Owns the child processes. Each command from the caller runs one method of this class."""
 
     def __init__(self, folder: str) -> None:
         self.folder = folder
@@ -40,10 +40,14 @@ class Supervisor:
         _set_group_priority(self._priority)
 
     def _before_exec(self) -> None:
-        """Runs in the forked child. The supervisor has one thread, so no lock can be held here."""
+        """Prepares a forked child before exec, so that it is killed if the supervisor dies.
+
+        Running code after the fork is safe, because the supervisor has only one thread.
+        """
         if self._prctl is not None:
             self._prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        if os.getppid() == 1:  # the supervisor died in between
+        # If the supervisor died before the prctl call, no signal will come, so exit now.
+        if os.getppid() == 1:
             os._exit(1)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         _set_group_priority(self._priority)
@@ -62,7 +66,8 @@ class Supervisor:
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,  # only the caller should receive the terminal's Ctrl-C
+                # A new session keeps the terminal's Ctrl-C from reaching the child.
+                start_new_session=True,
                 preexec_fn=self._before_exec,
             )
         self.processes[name] = child
@@ -98,7 +103,7 @@ class Supervisor:
         return {"code": child.returncode}
 
     def end(self) -> None:
-        """Kills all children, stopped ones too, and removes the folder."""
+        """Kills all children, including paused ones, and removes the temporary folder."""
         for child in self.processes.values():
             with contextlib.suppress(OSError):
                 child.kill()
@@ -111,7 +116,8 @@ class Supervisor:
         buffered = b""
         while True:
             readable, _, _ = select.select([0], [], [], _POLL_S)
-            # A process forked off the caller may hold the other end of the pipe open.
+            # Check whether the caller has exited by watching the parent id. End of input is not
+            # enough, because a process that the caller forked may keep the pipe open.
             if os.getppid() != self.parent:
                 return
             if not readable:
@@ -131,9 +137,10 @@ class Supervisor:
 
 
 def _group_priority(pid: int) -> str:
-    """The nice value of a process's autogroup, by which Linux schedules sessions, or "".
+    """Returns the nice value of a process's autogroup, or "" if the process has none.
 
-    The file is empty for a process that is in no autogroup, as in some containers.
+    Linux schedules the processes of a session together, as an autogroup. In some containers,
+    processes are in no autogroup.
     """
     with contextlib.suppress(OSError), open(f"/proc/{pid}/autogroup") as file:
         return "".join(file.read().split()[-1:])
@@ -148,7 +155,7 @@ def _set_group_priority(priority: str) -> None:
 
 
 def main() -> None:
-    """Serves commands until the caller exits, and then removes the folder in the first argument."""
+    """Serves commands until the caller exits, and then kills the children and cleans up."""
     for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))

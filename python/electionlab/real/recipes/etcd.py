@@ -31,11 +31,11 @@ from electionlab.real.harness.etcd_client import (
 
 
 class SessionLostError(Exception):
-    """The lease has expired, so the contender has lost its place and must start again."""
+    """The lease has expired, so the contender has left the queue and must campaign again."""
 
 
 class EtcdElection:
-    """One contender.
+    """One client that competes for leadership through etcd.
 
     Args:
         gateway: The servers.
@@ -61,7 +61,10 @@ class EtcdElection:
 
     @property
     def leads(self) -> bool:
-        """Whether this contender may act. A pause can make this stale, so writes need the token."""
+        """Whether this contender may act as leader.
+
+        A process pause can make the answer stale, so each write must carry the fencing token.
+        """
         return self._wins and self.in_session
 
     @property
@@ -92,15 +95,19 @@ class EtcdElection:
                     "lease/keepalive", {"ID": lease}, timeout_s=min(left_s, self.granted_s / 3)
                 )
             except GatewayError:
-                pause_s = min(0.1, self.granted_s / 10)  # not renewed: the old deadline holds
+                # The renewal failed, so keep the old deadline and retry soon.
+                pause_s = min(0.1, self.granted_s / 10)
                 continue
             if stop.is_set():
                 return
             granted_s = int(answer["result"].get("TTL", 0))
-            if granted_s <= 0:  # (2) the call succeeded, but the lease has expired
+            # Step 2: read the reply, because the call succeeds even if the lease has expired.
+            if granted_s <= 0:
                 self._deadline = 0.0
                 return
-            self._deadline = sent + granted_s  # (3) the servers start counting no earlier
+            # Step 3: count from when the renewal was sent. The servers start counting later, so the
+            # local deadline passes before the lease expires.
+            self._deadline = sent + granted_s
             pause_s = granted_s / 3
 
     # --- the election -----------------------------------------------------------------------------
@@ -121,7 +128,9 @@ class EtcdElection:
             self._open_session()
         self._key = f"{self.prefix}{int(self._lease):x}"
         put = {"key": to_json(self._key), "value": to_json(self.name), "lease": self._lease}
-        answer = self.gateway.call(  # (1) a retry finds the key that the first try put
+        # Step 1: put the key only if it is absent. A retry then finds the key from the first
+        # attempt, and keeps its place in the queue.
+        answer = self.gateway.call(
             "kv/txn",
             {
                 "compare": [self._created(0)],
@@ -139,7 +148,10 @@ class EtcdElection:
         return self.token
 
     def _created(self, revision: int) -> dict[str, Any]:
-        """A comparison: our key was created at this revision, or is absent if that is 0."""
+        """Returns a transaction condition that our key was created at ``revision``.
+
+        With revision 0, the condition is that our key does not exist.
+        """
         return {
             "key": to_json(self._key),
             "target": "CREATE",
@@ -148,7 +160,10 @@ class EtcdElection:
         }
 
     def _predecessor(self) -> tuple[str, int] | None:
-        """The key before ours and the revision of this read, or None if ours is first."""
+        """Returns the key just ahead of ours in the queue, and the revision of this read.
+
+        Returns None if our key is first, which means that this contender has won.
+        """
         if not self.in_session:
             raise SessionLostError
         query = {
@@ -163,7 +178,8 @@ class EtcdElection:
             "kv/txn",
             {"compare": [self._created(self.token)], "success": [{"request_range": query}]},
         )
-        if not answer.get("succeeded"):  # (4) our own key is gone
+        # Step 4: check our own key too. If it is gone, this contender is no longer in the queue.
+        if not answer.get("succeeded"):
             self._deadline = 0.0
             raise SessionLostError
         keys = answer["responses"][0]["response_range"].get("kvs", [])
@@ -172,7 +188,8 @@ class EtcdElection:
     def _wait_for_deletion(self, key: str, seen_at: int) -> None:
         idle_s = self.granted_s / 2
         with (
-            contextlib.suppress(GatewayError),  # the caller checks again
+            # A failed watch is harmless, because the caller reads the queue again.
+            contextlib.suppress(GatewayError),
             self.gateway.watch(key, seen_at + 1, idle_s=idle_s) as events,
         ):
             for event in events:
@@ -180,7 +197,7 @@ class EtcdElection:
                     return
 
     def resign(self) -> None:
-        """Steps down, so that the next contender leads immediately (5)."""
+        """Steps down by deleting our key, so that the next contender need not wait (step 5)."""
         self._wins = False
         with contextlib.suppress(GatewayError):
             delete = {"request_delete_range": {"key": to_json(self._key)}}

@@ -1,4 +1,4 @@
-"""Flawed election snippets, as published. Each can elect several leaders, or none at all.
+"""Election code with mistakes from published examples. Each can elect several leaders, or none.
 
 The mistakes are deliberate. You can use these snippets in a `Contest` in place of the correct
 recipes.
@@ -27,7 +27,10 @@ from electionlab.real.harness.etcd_client import (
 
 
 class _OneKey:
-    """The base of the etcd snippets, which use one key and ignore the replies to renewals."""
+    """The base class of the flawed etcd elections, in which all contenders use a single key.
+
+    It renews the lease in a thread, but ignores etcd's replies.
+    """
 
     def __init__(self, gateway: Gateway, prefix: str, name: str, ttl_s: int) -> None:
         self.gateway, self.prefix, self.name, self.ttl_s = gateway, prefix, name, ttl_s
@@ -47,21 +50,21 @@ class _OneKey:
                 self.gateway.call("lease/keepalive", {"ID": lease})
 
     def abandon(self) -> None:
-        """Does nothing."""
+        """Does nothing, because these flawed elections never stop renewing their lease."""
 
     def close(self) -> None:
-        """Does nothing."""
+        """Does nothing, because these flawed elections never revoke their lease."""
 
 
 class UnconditionalPut(_OneKey):
-    """Puts its name under a key, overwriting any other, and leads if it reads that name back.
+    """A flawed election that overwrites the key with its name and leads if it reads that back.
 
-    Two contenders whose put and get interleave as put, get, put, get both lead, and neither ever
-    checks again.
+    If two contenders' requests arrive in the order put, get, put, get, then both lead, because
+    neither ever checks again.
     """
 
     def campaign(self) -> int:
-        """Puts the key, reads it back, and trusts the result."""
+        """Writes this contender's name to the key, and leads once it reads that name back."""
         key, lease = self.key, self._renewed_lease()
         body = {"key": key, "value": to_json(self.name), "lease": lease}
         self.gateway.call("kv/put", body)
@@ -79,9 +82,10 @@ class UnconditionalPut(_OneKey):
 
 
 class UnreadRenewal(_OneKey):
-    """Wins with a correct transaction, but then ignores the replies to its renewals.
+    """A flawed election that wins correctly, but ignores the replies to its lease renewals.
 
-    etcd also answers a keep-alive for an expired lease with status 200. Only the TTL is missing.
+    It therefore keeps leading after its lease has expired. etcd answers such a keep-alive with
+    status 200 too, and only the missing TTL shows the expiry.
     """
 
     def campaign(self) -> int:
@@ -104,7 +108,7 @@ class UnreadRenewal(_OneKey):
 
 
 def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s: float) -> Any:
-    """ZooKeeper's recipe, except that it ignores what `exists` returns.
+    """Returns a flawed ZooKeeper election that does not check if its predecessor still exists.
 
     If the predecessor disappears between the listing and `exists`, the watch never fires and this
     contender waits forever. Once all earlier contenders are gone, there is no leader.
@@ -124,7 +128,9 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
                     self._wins = True
                     return self.token
                 self._changed.clear()
-                time.sleep(0.5)  # stands for any delay, such as logging or a busy machine
+                # This sleep simulates any delay, such as logging or a busy machine, during which
+                # the predecessor can disappear.
+                time.sleep(0.5)
                 self.client.exists(f"{self.path}/{names[position - 1]}", watch=self._on_event)
                 self._changed.wait()
 

@@ -25,7 +25,10 @@ from electionlab.real.recipes.zookeeper import SessionLostError, ZooKeeperElecti
 
 
 class KazooElection(ZooKeeperElection):
-    """One contender. It inherits the session, the client and `leads` from `ZooKeeperElection`."""
+    """One client that competes for leadership through kazoo's lock.
+
+    It inherits the session, the kazoo client and `leads` from `ZooKeeperElection`.
+    """
 
     _lock: Any = None
 
@@ -41,7 +44,8 @@ class KazooElection(ZooKeeperElection):
         self._wins = False
         try:
             self._start()
-            # After SUSPENDED, the session may still hold the old lock, which would block a new one.
+            # Release the old lock first. The session can survive a lost connection (SUSPENDED), and
+            # its old lock would then block the new one.
             if self._lock is not None:
                 self._lock.release()
             self._lock = self.client.Lock(self.path, self.name)

@@ -38,7 +38,7 @@ class SessionLostError(Exception):
 
 
 class ZooKeeperElection:
-    """One contender.
+    """One client that competes for leadership through ZooKeeper.
 
     Args:
         endpoints: The servers, "host:port" each, or "tls://host:port".
@@ -62,8 +62,12 @@ class ZooKeeperElection:
 
     @property
     def leads(self) -> bool:
-        """Whether this contender may act. A pause can make this stale, so writes need the token."""
-        return self._wins and self.client.state == KazooState.CONNECTED  # (4)
+        """Whether this contender may act as leader.
+
+        A process pause can make the answer stale, so each write must carry the fencing token.
+        """
+        # Point 4: stop acting while disconnected, because another contender may already lead.
+        return self._wins and self.client.state == KazooState.CONNECTED
 
     def _on_state(self, state: str) -> None:
         if state == KazooState.LOST:
@@ -90,8 +94,10 @@ class ZooKeeperElection:
                 self._create()
             while True:
                 self._changed.clear()
-                names = sorted(self.client.get_children(self.path), key=_number)  # (2)
-                if self._own not in names:  # (5)
+                # Point 2: sort by sequence number, because the names start with a random prefix.
+                names = sorted(self.client.get_children(self.path), key=_number)
+                # Point 5: if our own znode is gone, this contender is no longer in the queue.
+                if self._own not in names:
                     self._own = ""
                     raise SessionLostError
                 position = names.index(self._own)
@@ -99,7 +105,8 @@ class ZooKeeperElection:
                     break
                 before = f"{self.path}/{names[position - 1]}"
                 if self.client.exists(before, watch=self._on_event) is None:
-                    continue  # (3)
+                    # Point 3: the predecessor has just disappeared, so list the znodes again.
+                    continue
                 self._changed.wait()
                 self._wait_connected()
             stat = self.client.exists(f"{self.path}/{self._own}")
@@ -123,7 +130,9 @@ class ZooKeeperElection:
                 f"{self.path}/{mark}-n_", self.name.encode(), ephemeral=True, sequence=True
             )
             self._own = created.rsplit("/", 1)[1]
-        except ConnectionLoss:  # (1)
+        except ConnectionLoss:
+            # Point 1: the create may have succeeded although its reply was lost, so look for a
+            # znode with our unique prefix.
             self._wait_connected()
             mine = [n for n in self.client.get_children(self.path) if n.startswith(mark)]
             if not mine:
@@ -141,7 +150,7 @@ class ZooKeeperElection:
             self._changed.wait(0.1)
 
     def resign(self) -> None:
-        """Steps down, so that the next contender leads immediately (6)."""
+        """Steps down by deleting our znode, so that the next contender need not wait (point 6)."""
         self._wins = False
         own, self._own = self._own, ""
         with contextlib.suppress(NoNodeError, ConnectionLoss, SessionExpiredError):

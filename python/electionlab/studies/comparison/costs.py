@@ -1,4 +1,4 @@
-"""The cost of an undisturbed election in messages, time and load, and how it grows."""
+"""Measures the messages, time and load of an election, and how they grow with cluster size."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject
 
 @dataclasses.dataclass(frozen=True)
 class Election:
-    """The cold start, idle period and failover of one run. Stages not reached are NaN.
+    """The measurements of one run that has a cold start, an idle period and a failover.
+
+    A value is NaN if the run did not reach its stage.
 
     Attributes:
         first_ms: From the cold start until all agree.
@@ -40,7 +42,7 @@ class Election:
 
 
 def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Election:
-    """Measures a cold start, nine timeouts without faults, and a failover."""
+    """Measures a cold start, then an idle period without faults, and then a failover."""
     fails_over = subject.about["fails_over"]
     cluster = Cluster(
         subject.make(nodes, seed), network=subject.network, seed=seed, record=fails_over
@@ -84,9 +86,10 @@ def _moment(subject: Subject, seed: int) -> float:
 
 
 def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: int) -> float:
-    """Counts a failover's messages with polling off. It stops at the election, not at agreement.
+    """Counts the messages of a failover with the protocol's periodic polling switched off.
 
-    Without polling, some nodes never learn who the new leader is.
+    Counting ends at the election instead of at agreement, because without polling some nodes never
+    learn who the new leader is.
     """
     protocol = subject.make(nodes, seed, **UNPOLLED[subject.label])
     cluster = Cluster(protocol, network=subject.network, seed=seed)
@@ -136,9 +139,9 @@ def caused(
 ) -> dict[str, int]:
     """Counts the messages that a leader's crash caused, by kind.
 
-    It subtracts what the other nodes send in the same run without the crash, so routine pings and
-    polls cancel out. A new leader stops sending follower messages, so after the election only
-    increases count. The same holds throughout for messages from members to the crashed node.
+    The count subtracts what the other nodes send in the same run without the crash, so routine
+    pings and polls cancel out. A new leader stops sending follower messages, so after the election
+    only increases count. The same holds throughout for messages from members to the crashed node.
     Messages from a service to the crashed node do not count.
     """
     found: Counter[str] = Counter()
@@ -156,7 +159,10 @@ def caused(
 def _sent(
     cluster: Cluster, leader: int, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
-    """Counts the other actors' sends in (begin_ms, end_ms], by (kind, whether to the leader)."""
+    """Counts the messages that others than the old leader sent in (begin_ms, end_ms].
+
+    The keys are (message kind, whether the message was addressed to the old leader).
+    """
     trace = cluster.trace
     columns = trace.columns
     ends = [round(moment * 1e6) for moment in (begin_ms, end_ms)]
@@ -202,7 +208,8 @@ def _number(value: float | None) -> float:
     return math.nan if value is None else float(value)
 
 
-#: The growth functions f(n) that are fitted to a cost, by name.
+#: The candidate growth functions f(n), by name. Each is fitted to the measured cost of an election
+#: with n nodes.
 ORDERS: dict[str, Callable[[Any], Any]] = {
     "log n": np.log2,
     "n": lambda n: n,
@@ -213,7 +220,7 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 
 
 # A growth function fits about as well as the best one if its squared error is at most this many
-# times larger. With ten sizes, chance alone exceeds this ratio about 5 % of the time.
+# times larger. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
 _CLOSE = 3.0
 
 
@@ -234,7 +241,10 @@ class Growth(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name of the order, or a range of orders if the data cannot tell them apart."""
+        """The name of the growth order, such as "n log n".
+
+        If several orders fit about equally well, it is a range such as "n .. n^2".
+        """
         names = [name for name, _ in self.close]
         return " .. ".join(dict.fromkeys((names[0], names[-1]))) if names else "unknown"
 

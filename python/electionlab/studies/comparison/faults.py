@@ -1,4 +1,4 @@
-"""The faults under which protocols are compared. Each run draws them from its seed."""
+"""The faults under which protocols are compared. Each run's seed determines their timing."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from electionlab.studies.comparison.settings import DELAY_MS
 
 @dataclasses.dataclass(frozen=True)
 class FaultContext:
-    """The settings of the run for which faults are drawn.
+    """The settings of one run that are needed to generate its random faults.
 
     Attributes:
         timeout_ms: The time scale: the timeout or, if the protocol elects only once, the length of
@@ -58,7 +58,7 @@ class FaultClass:
 
 
 def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
-    """Splits all actors, including services, into two random non-empty groups."""
+    """Splits all nodes, including services, into the two non-empty sides of a random partition."""
     while True:
         left = [actor for actor in range(1, actors + 1) if draw.random() < 0.5]
         if 0 < len(left) < actors:
@@ -86,7 +86,11 @@ def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action
 
 
 def again(action: Action, given: FaultContext, *, every: float, lasts: float) -> Action:
-    """Repeats a fault at random, keeping three members up. Both times are in timeouts."""
+    """Repeats a fault at random times, but keeps at least three members up.
+
+    ``every`` is the mean time between faults and ``lasts`` is their mean duration. Both are
+    multiples of the protocol's timeout.
+    """
     t = given.timeout_ms
     return actions.at_random(
         action,

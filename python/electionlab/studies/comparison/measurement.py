@@ -33,7 +33,7 @@ class Measurement:
         nodes: The cluster size.
         value: The value, or NaN if there is none.
         low: Lower end of the 95 % confidence interval.
-        high: Its upper end.
+        high: Upper end of the 95 % confidence interval.
         runs: The number of runs that produced a value.
         failed: The number of further runs that produced none.
         seed: The seed of the first run. The other runs use the following seeds.
@@ -92,7 +92,10 @@ def quantile(values: Iterable[float], level: float) -> Estimate:
 
 
 def per_hour(counts: npt.NDArray[Any], hours: float) -> Estimate:
-    """Returns events per hour and the interval, given the counts of runs that last ``hours``."""
+    """Returns the rate of events per hour, with its confidence interval.
+
+    ``counts`` has the number of events in each run, and each run lasted ``hours``.
+    """
     value = float(counts.sum()) / (hours * len(counts))
     return (value, *intervals.of_rate(counts, hours), len(counts), 0)
 

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: The table that lecture notes print, by protocol: complexity, consistency, speed.
+#: The ratings that lecture notes commonly give each protocol, as (complexity, consistency, speed).
+#: `Comparison.familiar` shows them next to the measured values.
 FAMILIAR: dict[str, tuple[str, str, str]] = {
     "bully": ("low", "weak", "fast"),
     "raft": ("medium", "strong", "medium"),
@@ -39,13 +40,13 @@ FAMILIAR: dict[str, tuple[str, str, str]] = {
 
 @explained
 class Comparison:
-    """Protocols side by side; see `compare`.
+    """The result of `compare`, which holds the measurements of several protocols.
 
     Attributes:
         measurements: All measurements.
         orders: For each protocol, how the messages per election grow with the cluster size.
-        other_orders: The same for special cases: the worst ring order tried, or Paxos with one
-            proposer.
+        other_orders: The growth in a special case, which is the worst ring order tried, or Paxos
+            with one proposer.
         abouts: The catalogue entry of each protocol.
         nodes: The cluster size, except in measurements that vary it.
         timeout_ms: Silence after which a leader was suspected.
@@ -258,7 +259,7 @@ class Comparison:
 
     @property
     def heading(self) -> str:
-        """The settings of the comparison, on one line."""
+        """A one-line description of the comparison's settings."""
         return (
             f"n = {self.nodes}, a silent leader is suspected after {self.timeout_ms:g} ms; "
             f"{self.trials} elections, {self.runs} runs per fault, {self.hours} h of mixed faults; "
@@ -331,7 +332,8 @@ def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[lis
             label = each.name if isinstance(each, UserProtocol) else repr(each)
             subjects.append(Subject(label, each, timeout_ms))
         else:
-            comparable(each, nodes, timeout_ms)  # raises if the name or the size is invalid
+            # This call only validates. It raises an error if the name or the size is invalid.
+            comparable(each, nodes, timeout_ms)
             subjects.append(Subject(each, None, timeout_ms))
     labels = [subject.label for subject in subjects]
     for label in labels:

@@ -29,11 +29,12 @@ from electionlab.sweeps.run import for_each_seed
 
 #: The cluster sizes at which the cost of an election is measured.
 SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
-#: Additional cluster sizes for the ring algorithms.
+#: Additional, larger cluster sizes at which only the ring algorithms are measured.
 LARGE_SIZES = (50, 100)
 #: The number of progress bar steps per protocol.
 STEPS = 2 + len(FAULTS)
-#: Faults under which stale writes are counted.
+#: The faults under which the comparison counts stale writes, which are writes by a leader that has
+#: already been replaced.
 PAUSES = ("pause", "partition")
 
 _HOUR_MS = 3_600_000.0
@@ -41,7 +42,10 @@ _HOUR_MS = 3_600_000.0
 
 @dataclasses.dataclass(frozen=True)
 class Plan:
-    """The settings of `compare`. ``step`` is called after each measurement, to report progress."""
+    """The settings of one call to `compare`.
+
+    ``step`` is called after each measurement, to advance the progress bar.
+    """
 
     nodes: int
     timeout_ms: float
@@ -129,7 +133,10 @@ class ProtocolBenchmark:
         self._plan.step()
 
     def _second_cost(self) -> Growth | None:
-        """Measures a special case: a ring in its worst order, or Paxos with one proposer."""
+        """Measures how the message count grows in a special case, if the protocol has one.
+
+        The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
+        """
         shuffled, patience_ms = "shuffle" in self.subject.option_names, self._plan.patience_ms
         if not shuffled and self.subject.label != "paxos":
             return None
@@ -161,7 +168,7 @@ class ProtocolBenchmark:
     def _under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
     ) -> None:
-        """Measures the requirements of an election under one kind of fault."""
+        """Measures uniqueness, liveness and the other requirements under one kind of fault."""
         plan, subject, context = self._plan, self.subject, self._context(end_ms)
         found = self._each(
             lambda seed: trial(
@@ -188,7 +195,10 @@ class ProtocolBenchmark:
         plan.step()
 
     def _fencing(self) -> None:
-        """Measures the stale writes per 1000 accepted writes, under pauses and partitions."""
+        """Measures how many writes from replaced leaders a resource accepts, per 1000 writes.
+
+        It does so with and without fencing tokens, under pauses and under partitions.
+        """
         plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
         context = self._context(end_ms)
 

@@ -114,13 +114,13 @@ def _broken(cluster: Cluster, invariant: str) -> int:
 
 
 def _jain(counts: Sequence[float]) -> float:
-    """Jain's index: 1 when all nodes led equally often, 1/n when one node always did."""
+    """Jain's fairness index: 1 if all n nodes led equally often, and 1/n if only one led."""
     total = sum(counts)
     return total**2 / (len(counts) * sum(c * c for c in counts)) if total else math.nan
 
 
 def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Estimate]:
-    """Summarises runs that lasted ``hours`` each, keyed by (requirement, measure)."""
+    """Summarises runs of ``hours`` hours each as estimates, keyed by (requirement, measure)."""
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
     none = (math.nan, math.nan, math.nan, 0, 0)
@@ -147,7 +147,7 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
 def ending(
     subject: Subject, fault: str, nodes: int, election_ms: float, patience_ms: float, seed: int
 ) -> dict[str, float]:
-    """Runs a protocol that elects only once under a fault, repairs it, and lets the run finish.
+    """Injects a fault into a protocol that elects only once, and reports how the run ends.
 
     Args:
         subject: The protocol to run.
@@ -185,7 +185,7 @@ def ending_estimates(found: Columns) -> dict[tuple[str, str], Estimate]:
 
 @explained
 class Requirements:
-    """The requirements of an election as measured; see `requirements`.
+    """The result of `requirements`, which shows how well a protocol elects under each fault.
 
     Attributes:
         protocol: The protocol that was tested.
@@ -312,7 +312,7 @@ def requirements(
 
 
 def _merged(own: Mapping[str, Any], fault_arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Merges the caller's `Cluster` arguments with a fault's. The fault's settings win."""
+    """Merges the caller's `Cluster` arguments with those of a fault, which take precedence."""
     arguments = dict(fault_arguments)
     if "machine" in own and "machine" in arguments:
         said = {

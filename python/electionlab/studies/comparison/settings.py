@@ -14,7 +14,7 @@ from electionlab.model.network import Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
-#: One-way delays of every comparison [ms].
+#: The range of one-way message delays in every comparison, in ms.
 DELAY_MS = (5.0, 10.0)
 #: The default time after which a silent leader is suspected [ms]. It is several seconds, because
 #: the leases of Kubernetes and etcd count whole seconds, and that rounding would otherwise
@@ -23,8 +23,9 @@ TIMEOUT_MS = 5000.0
 #: The default cluster size.
 NODES = 5
 
-# For each protocol, the options with which a silent leader is suspected after about `t` ms and
-# sends a heartbeat about every t/3 ms. Protocols that are not listed keep their defaults.
+# For each protocol, a function from a timeout `t` in ms to the protocol's options. With these
+# options, a leader sends a heartbeat about every t/3 ms and is suspected after about t ms of
+# silence. Protocols that are not listed keep their defaults.
 _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
     "raft": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "bully": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -40,8 +41,8 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
         "renew_interval_ms": t / 3,
         "retry_interval_ms": (t / 5, 2 * t / 5),
     },
-    # These keep the proportions of etcd's and Kubernetes' defaults. Both count their leases in
-    # whole seconds, so a lease is at least one second.
+    # The options for etcd and Kubernetes keep the proportions of those systems' defaults. Both
+    # systems count leases in whole seconds, so a lease lasts at least one second.
     "etcd_recipe": lambda t: {
         "session_ttl_ms": 1000 * math.ceil(t / 1000),
         "keep_alive_poll_ms": t / 10,
@@ -72,7 +73,8 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 # Options that switch off polling when a failover's messages are counted. A periodic poll that
 # happens to be in flight can do the election's work, and would make the count too low.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"look_interval_ms": 0.0}}
-# The ring algorithms whose papers assume FIFO links.
+# These ring algorithms run on FIFO links, because their papers assume that messages arrive in
+# order.
 _FIFO = ("le_lann", "franklin", "peterson")
 
 
@@ -99,7 +101,7 @@ def comparable(
 
 @dataclasses.dataclass(frozen=True)
 class Subject:
-    """A protocol under comparison: a catalogue entry at any size, or an object from the caller.
+    """A protocol to compare, given as a built-in protocol's name or as a protocol object.
 
     Attributes:
         label: Its unique name in the comparison.
@@ -113,7 +115,7 @@ class Subject:
 
     @property
     def about(self) -> dict[str, Any]:
-        """The protocol's catalogue entry. For a Python protocol, it is derived from the class."""
+        """The protocol's metadata, such as its options and whether it replaces a crashed leader."""
         if isinstance(self.given, UserProtocol):
             return {"epochs": self.given.epochs, "fails_over": True, "cost": "", "options": []}
         return (PROTOCOLS[self.label] if self.given is None else self.given).about
@@ -124,26 +126,30 @@ class Subject:
         return self.label if self.given is None else self.given.name
 
     def make(self, nodes: int, seed: int, **options: Any) -> Protocol | UserProtocol:
-        """Builds the protocol for one run. The seed shuffles the order of a catalogue ring."""
+        """Builds the protocol for one run. The seed shuffles a built-in ring's node order."""
         if self.given is not None:
             return self.given
         if "shuffle" in self.option_names and "order" not in options:
-            options["shuffle"] = seed + 1  # add 1, because 0 means no shuffling
+            # Add 1 to the seed, because a shuffle seed of 0 means no shuffling.
+            options["shuffle"] = seed + 1
         return comparable(self.label, nodes, self.timeout_ms, **options)
 
     @property
     def option_names(self) -> set[str]:
-        """The names of the options that a run may set. Empty for a protocol from the caller."""
+        """The names of the options that `make` can set, which is none for a ready-made object."""
         return set() if self.given else {option["name"] for option in self.about["options"]}
 
     @property
     def network(self) -> Network:
-        """The links of every run."""
+        """The network settings for all runs of this protocol."""
         return Network(one_way_delay_ms=DELAY_MS, fifo=True if self.name in _FIFO else None)
 
 
 def actors_of(protocol: Protocol | UserProtocol) -> int:
-    """Returns the number of a protocol's members and services, not counting its resource."""
+    """Counts the members and services (such as a lock server) in a protocol's cluster.
+
+    The resource that leaders write to is not counted.
+    """
     cluster = Cluster(protocol, seed=0, record=False)
     kinds = [cluster.node(actor).kind for actor in range(protocol.nodes + 1, cluster.actors + 1)]
     return protocol.nodes + sum(kind != "resource" for kind in kinds)

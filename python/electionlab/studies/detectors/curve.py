@@ -40,7 +40,8 @@ if TYPE_CHECKING:
 
 Array = npt.NDArray[np.float64]
 
-#: The option of ``HeartbeatElection`` that tunes each detector.
+#: For each failure detector, the option of ``HeartbeatElection`` that trades its speed against its
+#: accuracy.
 PARAMETERS: dict[str, str] = {
     "fixed": "timeout_ms",
     "nfd_s": "freshness_shift_ms",
@@ -54,8 +55,8 @@ DEFAULT_VALUES: dict[str, tuple[float, ...]] = {
     "nfd_e": (0, 15, 30, 50, 75, 100, 125, 150, 175, 200),
     "phi": (0.4, 0.6, 0.8, 1, 1.5, 2, 2.5, 3, 4, 5, 6.5, 8),
 }
-#: The default link of `detector_curve`. Half of all messages take more than 20 ms, 1 % take more
-#: than 205 ms, and 2 % are lost.
+#: The default link of `detector_curve`. The link is deliberately poor. Half of all messages take
+#: more than 20 ms, 1 % take more than 205 ms, and 2 % are lost.
 JITTERY = Network(one_way_delay_ms=lognormal(20.0, 1.0), loss_probability=0.02)
 
 
@@ -69,7 +70,8 @@ def _line(
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
     rate = intervals.of_rate(mistakes, seconds)
-    nothing = math.nan, math.nan  # the interval to report if there are too few mistakes
+    # With fewer than five false alarms, some confidence intervals are reported as unknown.
+    nothing = math.nan, math.nan
     few = total < 5
     lasting = nothing if few else intervals.of_ratio(suspected, mistakes)
     right = 1 - suspected / observe_ms
@@ -143,7 +145,7 @@ class DetectorCurve:
         return draw_detector_curve(self, ax=ax, size=size)
 
     def to_frame(self) -> pd.DataFrame:
-        """Returns `figures`, a DataFrame."""
+        """Returns the measurements as a DataFrame, which is the same object as `figures`."""
         return self.figures
 
     def __str__(self) -> str:
@@ -224,10 +226,11 @@ def detector_curve(
 ) -> DetectorCurve:
     """Measures detection time and false alarms for several failure detectors.
 
-    In each trial, node 2 monitors node 1 with the ``HeartbeatElection`` protocol. It suspects node
-    1 whenever it does not follow it. After a warm-up, node 1 stays up for an observation period, so
-    every suspicion is a mistake. Then node 1 crashes at a uniformly random moment in a heartbeat
-    interval. The detection time runs from the crash until node 2 suspects it permanently.
+    In each trial, node 2 monitors node 1 with the ``HeartbeatElection`` protocol. Node 2 counts as
+    suspecting node 1 whenever it does not follow node 1 as its leader. After a warm-up, node 1
+    stays up for an observation period, so every suspicion is a mistake. Then node 1 crashes at a
+    uniformly random moment in a heartbeat interval. The detection time runs from the crash until
+    node 2 suspects it permanently.
 
     Args:
         detectors: Detector names, or a dict that also gives the values to try for each one's
@@ -288,7 +291,9 @@ def detector_curve(
 def plot_detector_curve(
     curve: DetectorCurve | None = None, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Plots mistakes against detection time on logarithmic axes. The lower left is best.
+    """Plots the false alarm rate against the detection time, on logarithmic axes.
+
+    The best detectors are in the lower left.
 
     Args:
         curve: The result of `detector_curve`. If omitted, it is measured with default settings.

@@ -20,7 +20,8 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.studies.detectors.curve import DetectorCurve
 
-# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
+# These colours are from the colour-blind-safe palette of Okabe and Ito (2008). Each detector also
+# gets its own marker, so that curves can be told apart in greyscale.
 _STYLES = {
     "fixed": ("#000000", "o", "fixed timeout"),
     "nfd_s": ("#0072B2", "s", "NFD-S"),

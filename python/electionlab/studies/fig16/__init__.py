@@ -38,27 +38,32 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: The election timeout ranges (ms) of the top panel, which have increasing randomness.
+#: The election timeout ranges (ms) in the top panel of the Raft paper's Figure 16. They have the
+#: same minimum and increasing randomness.
 TOP: tuple[str, ...] = ("150-150", "150-151", "150-155", "150-175", "150-200", "150-300")
-#: The election timeout ranges (ms) of the bottom panel. The heartbeat interval scales with them.
+#: The election timeout ranges (ms) in the bottom panel of the Raft paper's Figure 16. The heartbeat
+#: interval is always half the minimum timeout.
 BOTTOM: tuple[str, ...] = ("12-24", "25-50", "50-100", "100-200", "150-300")
-#: All ten curves. 150-300 appears in both panels, but is run only once.
+#: The timeout ranges of all ten curves. The range 150-300 appears in both panels of the figure, but
+#: is listed only once.
 CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP))
 
-#: A trial is abandoned after this time without a leader. In the paper, 150-150 took up to 528 s.
+#: A trial is abandoned after this time without a leader. The limit is high because the Raft paper's
+#: slowest election, with timeouts of 150-150 ms, took 528 s.
 HORIZON_MS = 700_000.0
-#: The (last term, last index) of the five logs. The leader and two survivors have all entries. The
-#: other two survivors lack one, so the up-to-date nodes refuse to vote for them.
+#: The last entry of each of the five servers' logs, as (term, index). The leader and two survivors
+#: have all entries. The other two survivors lack one, so the up-to-date nodes refuse to vote for
+#: them.
 LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
 
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Model:
-    """The timing of servers and links. The rest of the experiment is fixed.
+    """The assumed delays of servers and links in the Figure 16 experiment.
 
     Attributes:
-        name: For titles and tables.
+        name: The model's name, which appears in titles and tables.
         one_way_delay_ms: The delay, drawn for each message.
         write_delay_ms: The time to write a term or a vote to disk, drawn for each write.
         processing_ms: Time to handle a message; a server handles one after the other.
@@ -76,7 +81,7 @@ class Model:
     timeout_policy: str = "redrawn"
 
 
-#: The default model, which was fitted to the published curves.
+#: The default timing model. Its delays were fitted to the curves in the Raft paper's Figure 16.
 FITTED = Model(
     name="fitted",
     one_way_delay_ms=exponential(0.04, min_ms=0.83),
@@ -86,8 +91,9 @@ FITTED = Model(
     clock_drift_ppm=(-55.0, 55.0),
     timeout_policy="rounded",
 )
-#: The model with the best-fitting constant latencies (bench/accuracy/fig16_scan.py). Its timeouts
-#: are not rounded, as in the paper.
+#: A timing model with the constant delays that best fit the published curves, as found by
+#: bench/accuracy/fig16_scan.py. Its timeouts follow the Raft paper's description, so they are not
+#: rounded.
 CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
 #: A model with constant latencies, and with timeouts rounded to whole milliseconds.
 CONSTANT_WHOLE_MS = Model(
@@ -126,7 +132,10 @@ class Published:
 
     @property
     def ks_limit(self) -> float:
-        """The critical Kolmogorov-Smirnov distance at the 5 % level, for the published sample."""
+        """The Kolmogorov-Smirnov distance that sampling noise alone exceeds in 5 % of cases.
+
+        It depends on the number of trials that the authors ran.
+        """
         return 1.36 / math.sqrt(self.trials)
 
 
@@ -146,7 +155,8 @@ def published() -> dict[str, Published]:
     curves: dict[str, Published] = {}
     for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
         curve, mass = row["range_ms"], float(row["mass"])
-        if curve in curves:  # 150-300 appears in both panels, with the same quantiles
+        if curve in curves:
+            # The range 150-300 appears in both panels with the same quantiles, so skip the second.
             continue
         curves[curve] = Published(
             curve=curve,
@@ -174,7 +184,8 @@ def ks_distance(values: Any, quantiles: Mapping[float, float]) -> float:
     Raises:
         ValueError: The sample or the quantiles are empty.
     """
-    sample = np.sort(np.asarray(values, dtype=np.float64))  # NaN sorts last
+    # NumPy sorts NaN last, so missing values count as the largest.
+    sample = np.sort(np.asarray(values, dtype=np.float64))
     if sample.ndim != 1 or sample.size == 0:
         raise ValueError(f"values={values!r}: must be one-dimensional and not empty")
     if not quantiles:
@@ -252,8 +263,8 @@ def run(
         }),
         [{"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
          for low, high in ranges.values()],
-        # The authors' script makes all servers receive a heartbeat at the same instant before the
-        # crash.
+        # The script that the Raft authors used makes all servers receive a heartbeat at the same
+        # instant before the crash. after_heartbeats=0 reproduces that.
         experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
         network=Network(one_way_delay_ms=model.one_way_delay_ms),
         machine=Machine(

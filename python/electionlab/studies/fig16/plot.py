@@ -22,7 +22,8 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.studies.fig16 import Fig16, Published
 
-# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
+# These colours are the colour-blind-safe palette of Okabe and Ito (2008). Each curve also gets its
+# own marker, so that curves can be told apart in greyscale.
 _COLOURS = ("#000000", "#D55E00", "#0072B2", "#CC79A7", "#009E73", "#E69F00", "#56B4E9")
 _MARKS = ("o", "s", "^", "D", "v", "P", "X")
 

@@ -30,7 +30,7 @@ def _with(cls: Callable[..., Any], **options: Any) -> Callable[[int], Protocol]:
     return lambda nodes: cls(nodes, **options)
 
 
-#: The defaults of Kubernetes, divided by five.
+#: The default timings of Kubernetes' leader election, divided by five.
 _SHORT = {
     "lease_duration_ms": 3000, "renew_deadline_ms": 2000, "retry_period_ms": 400,
     "request_timeout_ms": 1000,

@@ -1,4 +1,4 @@
-"""The nemesis, which generates the random fault schedules that a soak test injects."""
+"""Generates the random fault schedules of a soak test. Jepsen calls this component a nemesis."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ HEALTHY_LINK = Link(
     reorder_probability=0.0,
 )  # fmt: skip
 _HEALTHY_SETTINGS = actions.set_link(HEALTHY_LINK)["link"]
-#: Every delayed message arrives within this time after the faults end [ms].
+#: The longest time in ms that a delayed message can still be in flight after the faults end.
 LATE_MS = 1000.0
 
 
@@ -28,14 +28,17 @@ class _Draw:
     """Draws the random times and nodes of one fault schedule."""
 
     def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
-        # Changing this prefix would change the faults of every seed.
+        # The text "storm" is part of the random seed, so changing it would change every fault
+        # schedule.
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Deleting the lease resets its transition count; see docs/protocols/kubernetes_lease.md.
+        # Never send DeleteLease, because deleting a Kubernetes lease resets its count of leader
+        # transitions. See docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
-        # If Raft's timer "written" fired early, the disk would be lying about a write.
+        # These timers are never fired early. Raft's timer "written" marks the end of a disk write,
+        # so firing it early would report data as durable before it is.
         exempt = {"written", *about.get("peer_timers", ())}
         self.timers = [name for name in timers if name not in exempt]
         #: The longest gap between two faults of this schedule [ms].
@@ -46,7 +49,7 @@ class _Draw:
         return float(round(least_ms * (max_ms / least_ms) ** self.random.random(), 3))
 
     def lasting(self) -> float:
-        """Draws the duration of a fault. Most are short, so that few overlap."""
+        """Draws the duration of a fault. Most durations are short, so that few faults overlap."""
         return self.span(0.1, 3000 if self.random.random() < 0.1 else 2 * self.pace_ms)
 
     def node(self) -> int:
@@ -90,7 +93,9 @@ def _cut(draw: _Draw) -> FaultAndRepair:
 def _isolate(draw: _Draw) -> FaultAndRepair:
     alone = draw.node()
     ends = [[alone], [node for node in draw.actors if node != alone]]
-    draw.random.shuffle(ends)  # cut either its outgoing or its incoming links
+    # The order of the two ends decides whether a one-way cut blocks the node's outgoing or its
+    # incoming links.
+    draw.random.shuffle(ends)
     both = draw.random.random() < 0.5
     return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
 
@@ -151,7 +156,7 @@ def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
 
 
 def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
-    """Keeps the leader busy, so that faults hit a log that is changing."""
+    """Yields timed client commands for the leader, so that faults hit a log that is changing."""
     now = 0.0
     while (now := now + draw.span(1, 400)) < end_ms:
         proposal = actions.command("leader", "Propose", value=round(now))
@@ -178,8 +183,9 @@ KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
 }
 
 
-#: Protocols whose nodes lose all state in a crash and recover it from a majority. Their schedules
-#: crash one node at a time and leave out faults that could prevent its recovery.
+#: Protocols whose nodes lose all state in a crash and recover it from a majority. For these
+#: protocols, a schedule crashes only one node at a time, and leaves out faults that could keep that
+#: node from recovering.
 DISKLESS = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
@@ -228,7 +234,8 @@ def fault_schedule(
             found.append((now + draw.lasting(), undo))
         if diskless and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
-    # One fault lasts until the end, so that the final repair has something to do.
+    # Add one fault without a repair of its own, so that recovery from the final repair of all
+    # faults is tested too.
     if chosen and not diskless:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
@@ -261,7 +268,8 @@ def final_repairs(
     if "set_link" in done:
         found.append(actions.set_link(HEALTHY_LINK))
     about: Any = protocol.about if isinstance(protocol, Protocol) else {"commands": ()}
-    # These commands restart electors that were told to stop.
+    # An earlier command may have told a node to stop campaigning. The commands Run and Campaign
+    # make it take part in elections again.
     again = [c["name"] for c in about["commands"] if c["name"] in ("Run", "Campaign")]
     for node in range(1, actors + 1):
         if "set_clock" in done:

@@ -1,4 +1,4 @@
-"""Each protocol's bound on the time to recover from faults, and the faults it does not tolerate.
+"""For each protocol, the time limit for recovering from faults and the faults it cannot handle.
 
 docs/validation/soak.md explains how each bound follows from the protocol's options.
 """
@@ -13,7 +13,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 
-#: The largest one-way delay [ms].
+#: The largest one-way message delay on a healthy link, in ms. The bounds below use it.
 D = 10.0
 #: The recovery bound for a protocol that has no entry in `GUARANTEES` [ms].
 DEFAULT_BOUND_MS = 60_000.0
@@ -65,7 +65,11 @@ def _viewstamped(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _ahead_of_the_leader(cluster: Cluster) -> bool:
-    """Whether Zab has a leader, and every node that does not follow it has a later epoch."""
+    """Whether Zab is stuck because the nodes that do not follow the leader have later epochs.
+
+    This is true if there is exactly one leader, some nodes do not follow it, and all of those have
+    a later epoch than the leader.
+    """
     nodes = [cluster.node(node) for node in range(1, cluster.actors + 1)]
     leaders = [node for node in nodes if node.role == "leader"]
     if len(leaders) != 1:
@@ -113,7 +117,8 @@ def _swim(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _omega(o: Options, n: int, faults_ms: float) -> float:
-    # A timeout grows by s each time that it expires during the faults.
+    # Omega raises a timeout by the increment s each time that it expires wrongly. The square root
+    # is the longest timeout that can build up during the faults.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
@@ -123,7 +128,7 @@ def _paxos(o: Options, n: int, faults_ms: float) -> float:
 
 
 class Guarantee(NamedTuple):
-    """The recovery guarantee that a protocol's documentation page states.
+    """A protocol's documented promise of how quickly it recovers, and from which faults.
 
     Attributes:
         within_ms: Computes the time from the end of the faults until all nodes agree, given the
@@ -167,9 +172,9 @@ GUARANTEES: dict[str, Guarantee] = {
 
 
 def agreement_ms(protocol: Protocol | UserProtocol, faults_ms: float) -> float:
-    """Returns the time after the last repair within which all nodes must follow one leader [ms].
+    """Returns how soon after the last repair all nodes must follow one leader, in ms.
 
-    All nodes are up by then, links take up to 10 ms, and nothing is in flight for longer.
+    The bound assumes that all nodes are up, and that every message arrives within 10 ms.
     """
     if protocol.name not in GUARANTEES or not isinstance(protocol, Protocol):
         return DEFAULT_BOUND_MS

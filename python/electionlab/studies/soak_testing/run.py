@@ -43,18 +43,21 @@ from electionlab.studies.soak_testing.nemesis import (
 )
 from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES, agreement_ms
 
-#: Faults are injected for this long, or for 1.5 times the protocol's bound if that is longer [ms].
+#: How long faults are injected in each run, in ms. If 1.5 times the protocol's recovery time limit
+#: is longer, that time is used instead.
 FAULTS_MS = 10_000.0
-#: An agreement counts only if it lasts this long without a break [ms].
+#: After the faults, all nodes must follow the same leader for this many ms without a break, or the
+#: cluster does not count as recovered.
 STABLE_MS = 1000.0
 #: The cluster sizes to try when the protocol is given as a function.
 SIZES = (2, 3, 4, 5, 6, 7)
-#: The maximum number of runs of one fault schedule. They differ in their timeouts and delays.
+#: The maximum number of runs of one fault schedule. The runs have the same faults, but different
+#: random timeouts and message delays.
 MAX_RUNS = 40
 #: The maximum number of fault schedules in one batch.
 MAX_BATCH = 20
-#: Each schedule gets one run per this many requested faults, so that a short soak also tries many
-#: schedules.
+#: Each fault schedule is run (requested faults / _FAULTS_PER_RUN) times, and at least once. A short
+#: soak test thus repeats each schedule less often, and still tries many different schedules.
 _FAULTS_PER_RUN = 5000
 
 #: The actions that are faults, and their names in the report.
@@ -63,8 +66,9 @@ _INJECTED = {
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
 }  # fmt: skip
-#: These actions always take effect. They are counted in the schedule, because the engine's counts
-#: include their repairs.
+#: The actions that change a setting. They are counted from the fault schedule, because the engine's
+#: counters also include the actions that restore the setting. The schedule's count is exact,
+#: because these actions always take effect.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
@@ -97,7 +101,7 @@ class _Schedule:
 
     @property
     def actions(self) -> list[Action]:
-        """The faults and repairs, latest first, which is the order that the engine keeps."""
+        """All faults and repairs, sorted latest first, because the engine stores them that way."""
         return [
             *final_repairs(self.protocol, self.actors, self.faults, self.faults_ms),
             *self.faults,
@@ -130,7 +134,8 @@ class _Schedule:
 
     def play(self, cluster: Cluster) -> _Outcome:
         """Runs a fresh cluster through the faults and the recovery."""
-        cluster.run(until=self.faults_ms - 1e-6)  # the final repairs must not count as faults
+        # Stop just before the final repairs, so that the report does not count them as faults.
+        cluster.run(until=self.faults_ms - 1e-6)
         report, faults = cluster.fault_report, self._settings.copy()
         for kind, counts in report["actions"].items():
             if kind in _INJECTED and kind not in _SETTINGS:
@@ -138,7 +143,8 @@ class _Schedule:
         faults["lost disks"] = report["disks_lost"]
         cluster.run(until=self.quiet_ms)
         broken, agreed_ms = "agreement", 0.0
-        # The first agreement may not last, for example if a lease nearly expired during the faults.
+        # Wait for agreement repeatedly, because the first agreement may not last. For example, the
+        # leader's lease may be about to expire when the faults end.
         while broken and (left_ms := self.quiet_ms + self.bound_ms - cluster.now) >= 0:
             if not cluster.run_until_leader(left_ms, agreed=True):
                 break
@@ -155,7 +161,10 @@ class _Schedule:
         return bool(guarantee and guarantee.known_limit and guarantee.known_limit(cluster))
 
     def outcomes(self, runs: int) -> list[_Outcome]:
-        """Runs the schedule several times. Reusing the cluster saves parsing the faults again."""
+        """Runs the fault schedule several times, and returns the outcome of each run.
+
+        All runs reuse one cluster, so that the faults are parsed only once.
+        """
         cluster, found = self.cluster(0), []
         for trial in range(runs):
             cluster.start_trial(trial)
@@ -163,7 +172,7 @@ class _Schedule:
         return found
 
     def shrunk(self, trial: int, broken: str) -> Failure:
-        """Removes every fault that a failed run does not need in order to fail."""
+        """Reduces a failed run to a minimal set of faults that still causes the same failure."""
 
         def fails(faults: Sequence[Action]) -> bool:
             some = dataclasses.replace(self, faults=tuple(faults))
@@ -177,7 +186,7 @@ class _Schedule:
 
 @dataclasses.dataclass(frozen=True)
 class Failure:
-    """A run that violated an invariant or did not recover, reduced to the faults that it needs.
+    """A run that violated an invariant or did not recover, with only the faults that cause it.
 
     Attributes:
         broken: The name of the invariant, or "agreement" if the nodes did not agree in time or
@@ -199,7 +208,7 @@ class Failure:
 
     @property
     def scenario(self) -> str:
-        """The run as a text that `electionlab run` can play."""
+        """The failed run as the text of a scenario file, which `electionlab run` can replay."""
         schedule, protocol = self._schedule, self._schedule.protocol
         config = {"trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time}
         given: dict[str, Any] = {
@@ -233,7 +242,7 @@ def _entries(given: Mapping[str, Any]) -> str:
 @explained
 @dataclasses.dataclass(frozen=True)
 class Soak:
-    """The result of a soak.
+    """The result of a soak test, which injects random faults into many runs.
 
     Attributes:
         runs: The number of runs.
@@ -259,7 +268,7 @@ class Soak:
 
     @property
     def figures(self) -> dict[str, Any]:
-        """The result as plain data, with each failure as a scenario."""
+        """The result as plain data. Each failure is given as the text of a scenario file."""
         values = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
         return values | {"failures": [failure.scenario for failure in self.failures]}
 
@@ -273,7 +282,10 @@ class Soak:
 
 
 def _leader_of(protocol: AnyProtocol, node: int) -> int | None:
-    """Returns the node if it may be the initial leader, and otherwise None for a cold start."""
+    """Returns ``node`` if a cluster can start with that node as its leader.
+
+    Otherwise it returns None, which means that the cluster starts without a leader.
+    """
     try:
         Cluster(protocol, initial_leader=node or None, seed=0, record=False)
     except ValueError:
