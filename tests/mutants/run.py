@@ -153,7 +153,7 @@ def _switched(text: str, start: int, end: int, mutants: list[Mutant]) -> str:
 
 
 def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
-    """Builds the protocols' C++ tests, linked with sources that contain all their mutants."""
+    """Builds the C++ tests, linked with sources that contain all mutants of these protocols."""
     if not (tree / "build.ninja").exists():
         _configure(tree)
     cache = (tree / "CMakeCache.txt").read_text(encoding="utf-8")
@@ -161,15 +161,8 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
     ninja = [program, "-C", str(tree), f"-j{jobs}"]
     link = _run([*ninja, "-t", "commands", "core_tests"]).splitlines()[-1]
     parts = shlex.split(link.removeprefix(": && ").removesuffix(" && :"))
-    parts = [part for part in parts if not _is_test_of_others(part, protocols)]
-    # Tests run in link order, so the slow tests that simulate thousands of crashes go last.
-    objects = sorted(
-        (part for part in parts if part.endswith(".o")),
-        key=lambda part: "leader_crash_test" in part,
-    )
-    first = parts.index(objects[0])
-    parts = [part for part in parts if part not in objects]
-    _run([*ninja, "electionlab", *objects])
+    first = next(i for i, part in enumerate(parts) if part.endswith(".o"))
+    _run([*ninja, "core_tests"])
 
     compiler = _compiler(tree)
     headers_since = max(path.stat().st_mtime for path in (ROOT / "cpp").rglob("*.h"))
@@ -205,10 +198,7 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
     # The linker takes the first definition that it finds, so the mutated objects go first.
     binary = tree / "core_mutants"
     parts[parts.index("-o") + 1] = str(binary)
-    _run(
-        [*parts[:first], "-Wl,--allow-multiple-definition", *mutated, *objects, *parts[first:]],
-        tree,
-    )
+    _run([*parts[:first], "-Wl,--allow-multiple-definition", *mutated, *parts[first:]], tree)
     return binary
 
 
@@ -231,13 +221,6 @@ def _compiler(tree: Path) -> list[str]:
     compiler = [*shlex.split(engine.partition(" -o ")[0]), "-w"]
     compiler.insert(1, f"-I{tree / 'mutants'}")
     return compiler
-
-
-def _is_test_of_others(part: str, protocols: dict[str, list[Mutant]]) -> bool:
-    """Whether a linker argument is a test object that belongs to none of these protocols."""
-    own = (*protocols, "leader_crash")
-    name = Path(part).name
-    return name.endswith("_test.cpp.o") and not ("/protocols/" in part and name.startswith(own))
 
 
 def _run(command: list[str], folder: Path = ROOT) -> str:

@@ -196,8 +196,8 @@ struct RaftExtensionMemory {
         std::int64_t queued = 0;   ///< Reads that wait for the round after the open one.
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
-    bool pre_candidate =
-        false;  ///< Whether the node is asking for PreVotes. Its role is still follower.
+    /// Whether the node is asking for PreVotes. Its role is still follower.
+    bool pre_candidate = false;
     /// Whether the node became a candidate through a leadership transfer.
     bool transferred = false;
     /// Whether the node has heard from a leader, so that `withholds_until` is valid.
