@@ -193,8 +193,9 @@ template struct RaftElection<Raft<10240>>;
 template struct Raft<64>;
 template struct Raft<10240>;
 
-// Most simulations run Raft, and they spend most of their time in these two handlers. So EL_FLAT
-// inlines everything that they call, apart from the EL_COLD functions.
+// Most simulations run Raft, and spend most of their time in its message and timer handlers.
+// EL_FLAT therefore inlines every function that these two handlers call, except those marked
+// EL_COLD.
 template <>
 EL_FLAT View ProtocolOf<Raft<64>>::on_message(void* state, const ContextBase& context, NodeId from,
                                               const void* message, EffectBuffer& effects) const {

@@ -35,7 +35,8 @@ namespace electionlab {
 
 using Term = Epoch;
 
-/// The term and index of a log's last entry. An election needs nothing else from the log (5.4.1).
+/// The term and index of a log's last entry. An election needs nothing else from the log (Raft
+/// paper, section 5.4.1).
 struct LogEnd {
     Term term = 0;           ///< The term of the last entry.
     std::int64_t index = 0;  ///< The index of the last entry, or 0 if the log is empty.
@@ -43,8 +44,9 @@ struct LogEnd {
     EL_FIELDS(LogEnd, term, index)
 };
 
-/// Whether a log that ends in `a` is at least as up-to-date as one that ends in `b` (5.4.1). The
-/// log with the higher last term is newer. If the terms are equal, the longer log is newer.
+/// Whether a log that ends in `a` is at least as up-to-date as one that ends in `b` (Raft paper,
+/// section 5.4.1). The log with the higher last term is newer. If the terms are equal, the longer
+/// log is newer.
 constexpr bool at_least_as_up_to_date(const LogEnd& a, const LogEnd& b) {
     return a.term != b.term ? a.term > b.term : a.index >= b.index;
 }
@@ -106,8 +108,9 @@ struct RaftOptions {
     [[nodiscard]] TimerSpec election_timer() const {
         return {election_timeout.min, election_timeout.max, timeout_policy, tick};
     }
-    /// `stickiness_by_ticks` splits the election timer into two parts. This first part ends one
-    /// tick before the minimum election timeout, and `remaining_timer` covers the rest.
+    /// Returns the first part of the election timer, which the option `stickiness_by_ticks` splits
+    /// in two. This part ends one tick before the minimum election timeout, and `remaining_timer`
+    /// covers the rest.
     [[nodiscard]] TimerSpec timer_before_minimum() const {
         const Duration wait = tick * (election_timeout.min.ns / tick.ns - 1);
         return {wait, wait, timeout_policy, tick};
@@ -135,7 +138,7 @@ struct RaftMessages {
         EL_FIELDS(VoteRequest, term, last_log)
     };
     struct VoteReply {
-        Term term = 0;  ///< The voter's term, from which the candidate updates its own.
+        Term term = 0;  ///< The voter's term. A candidate with an older term adopts it.
         bool granted = false;
         EL_FIELDS(VoteReply, term, granted)
     };
@@ -144,37 +147,40 @@ struct RaftMessages {
         EL_FIELDS(Heartbeat, term)
     };
     struct HeartbeatReply {
-        Term term = 0;  ///< The follower's term, which makes a stale leader step down.
+        /// The follower's term. A leader with an older term steps down when it sees this.
+        Term term = 0;
         EL_FIELDS(HeartbeatReply, term)
     };
 
     // --- Messages of the extensions ---
     struct PreVoteRequest {
-        /// The term that the sender wants to run in. The receiver does not adopt it.
+        /// The term in which the sender wants to run for election. The receiver does not adopt this
+        /// term.
         Term next_term = 0;
         LogEnd last_log;
         EL_FIELDS(PreVoteRequest, next_term, last_log)
     };
     struct PreVoteReply {
-        Term term = 0;       ///< The voter's term, from which the pre-candidate updates its own.
+        Term term = 0;  ///< The voter's term. A refused pre-candidate with an older term adopts it.
         Term next_term = 0;  ///< The `next_term` of the request that this reply answers.
         bool granted = false;
         EL_FIELDS(PreVoteReply, term, next_term, granted)
     };
-    /// Tells the target of a leadership transfer to run for election immediately (thesis, 3.10).
+    /// Tells the target of a leadership transfer to run for election immediately (Ongaro's thesis,
+    /// section 3.10).
     struct TimeoutNow {
         Term term = 0;
         EL_FIELDS(TimeoutNow, term)
     };
-    /// The vote request of a leadership transfer. Voters handle it even if they still hear from a
-    /// leader (thesis, 4.2.3).
+    /// The vote request of a leadership transfer. Voters handle this request even if they still
+    /// hear from a leader (Ongaro's thesis, section 4.2.3).
     struct TransferVoteRequest {
         Term term = 0;
         LogEnd last_log;
         EL_FIELDS(TransferVoteRequest, term, last_log)
     };
     /// A numbered heartbeat. The reply repeats the number, so the leader knows which heartbeat was
-    /// acknowledged. Leases and confirmed reads need this (thesis, 6.4).
+    /// acknowledged. Leases and confirmed reads need this (Ongaro's thesis, section 6.4).
     struct RoundHeartbeat {
         Term term = 0;
         std::int64_t round = 0;
@@ -206,9 +212,9 @@ struct RaftMessages {
 template <class P>
 struct RaftExtensions;
 
-/// The rules of the election, which election_rules.h defines and explains. They are a part of the
-/// protocol P, and ask P about its log and its members. The end of `Raft` lists what P must
-/// provide.
+/// The rules of the election, which election_rules.h defines and explains. P is the protocol that
+/// uses these rules, and it supplies the log and the members. The functions that P must provide are
+/// listed at the end of the struct `Raft`.
 template <class P>
 struct RaftElection : RaftMessages {
     using State = typename P::State;
@@ -243,7 +249,8 @@ struct RaftElection : RaftMessages {
     EL_HOT static void on_election_timeout(State& s, const Context& ctx, Effects& effects);
 
     // --- Rules for candidates ---
-    /// `by_transfer` is true if the leader has asked this node to take over (thesis, 3.10).
+    /// `by_transfer` is true if the leader has asked this node to take over (Ongaro's thesis,
+    /// section 3.10).
     static void become_candidate(State& s, const Context& ctx, Effects& effects,
                                  bool by_transfer = false);
     static void count_own_vote(State& s, const Context& ctx);
@@ -271,8 +278,8 @@ struct RaftElection : RaftMessages {
     static constexpr std::array<Invariant<P>, 3> invariants();
 };
 
-/// Raft's election without a replicated log. `MaxNodes` is the largest cluster that it supports,
-/// and only determines the size of the sets of nodes.
+/// Raft's election without a replicated log. `MaxNodes` is the largest supported cluster size. It
+/// only determines how much memory a set of nodes takes.
 template <std::size_t MaxNodes = 64>
 struct Raft : RaftMessages {
     using Options = RaftOptions;
@@ -283,8 +290,8 @@ struct Raft : RaftMessages {
     using Command = std::variant<TransferLeadership, CancelTransfer, Read>;
 
     // --- State (Figure 2) ---
-    /// The persistent state. A node writes it to the disk before it sends a message that depends on
-    /// it.
+    /// The persistent state. A node writes this state to the disk before it sends any message that
+    /// depends on the state.
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;  ///< The candidate that got this node's vote in `current_term`.
@@ -296,8 +303,8 @@ struct Raft : RaftMessages {
         Role role = Role::follower;
         NodeId leader = no_node;
         NodeSet<MaxNodes> votes;  ///< At a candidate, the nodes that voted for it in this term.
-        /// At a candidate, the nodes that have replied and so need no retry. At a leader with
-        /// CheckQuorum, the nodes that have replied since the last check.
+        /// At a candidate, the nodes that have replied to its vote request, and so need no retry.
+        /// At a leader with CheckQuorum, the nodes that have replied since the last quorum check.
         NodeSet<MaxNodes> answered;
         RaftExtensionMemory<MaxNodes> extensions;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions)
@@ -312,8 +319,8 @@ struct Raft : RaftMessages {
 
     // --- Inputs ---
     static Disk initial_disk(const Options& options, NodeId node);
-    /// A node's disk in a run with an `initial_leader`. Every node has voted for that leader, in a
-    /// term one above the highest initial term.
+    /// Returns a node's disk for a run that starts with an `initial_leader`. Every node has voted
+    /// for that leader, in a term one above the highest initial term.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         Election::on_start(s, ctx, effects);
@@ -335,16 +342,16 @@ struct Raft : RaftMessages {
     }
     static About about();
     static WriteRules write_rules(const Options& options);
-    /// Tells the checker which fields hold terms that it may renumber. The terms in logs are
-    /// excluded, because the options fix them.
+    /// Tells the model checker which fields hold terms that it may renumber. The terms of log
+    /// entries are excluded, because the options set them to fixed values.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return of != "LogEnd" &&
                (field == "current_term" || field == "term" || field == "next_term");
     }
     static constexpr std::array<Invariant<Raft>, 3> invariants();
 
-    /// Whether the checker may treat the nodes as interchangeable. It may not if the options give
-    /// them different roles, logs, terms or weights.
+    /// Whether the model checker may treat the nodes as interchangeable. This is not allowed if the
+    /// options give the nodes different roles, logs, terms or weights.
     static bool symmetric(const Options& options) {
         return options.extensions.nodes_are_equal() && options.logs.empty() &&
                options.terms.empty() && !options.has(RaftMutation::answers_counted) &&
@@ -363,7 +370,7 @@ struct Raft : RaftMessages {
     static bool is_quorum(const State&, const Context& ctx, const NodeSet<MaxNodes>& nodes) {
         return ctx.options.extensions.is_quorum(nodes, ctx.members);
     }
-    /// The number of voters, such as the 5 in the note "has 2 of 5 votes".
+    /// Returns the number of voters, which the trace shows in notes such as "has 2 of 5 votes".
     static NodeId voter_count(const State&, const Context& ctx) { return ctx.members; }
     static bool all_are_voters(const Context& ctx) {
         return ctx.options.extensions.non_voters.empty();
@@ -390,7 +397,8 @@ struct Raft : RaftMessages {
     }
     /// Whether a follower's log is complete enough for it to take over the leadership.
     static bool has_caught_up(const State& s, const Context& ctx, NodeId follower);
-    /// The kinds of message that the option `heartbeats_wait_for_disk` applies to.
+    /// Returns the kinds of message that count as heartbeats for the option
+    /// `heartbeats_wait_for_disk`.
     static std::uint64_t heartbeat_kinds();
     /// Called just before a new leader's first heartbeat.
     static void on_elected(State&, const Context&, Effects&) {}

@@ -1,12 +1,12 @@
-// The rules of Raft's election, in the order of Figure 2 of the paper: the RequestVote RPC, the
-// AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. Numbers such
-// as (5.2) are sections of the paper. The state and the messages are declared in election.h.
+// The rules of Raft's election, in the order of Figure 2 of the Raft paper: the RequestVote RPC,
+// the AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. The
+// state and the messages are declared in election.h.
 //
 // To read plain Raft, skip two kinds of call. With the default options they change nothing.
 //   Extensions::...  PreVote, CheckQuorum, leases and others; see extension_rules.h.
-//   Bug::...         A planted bug that is off unless `mutations` names it; see mutations.h.
+//   Bug::...         An injectable bug that is off unless `mutations` names it; see mutations.h.
 //
-// P is `Raft` for the election alone, or `RaftLog` for the whole protocol.
+// The template parameter P is `Raft` for the election alone, or `RaftLog` for the whole protocol.
 #pragma once
 
 #include <array>
@@ -19,7 +19,8 @@ namespace electionlab {
 
 // --- RequestVote RPC -----------------------------------------------------------------------------
 
-// The receiver of a vote request replies with its own term and its decision (5.2).
+// The receiver of a vote request replies with its own term and its decision (Raft paper,
+// section 5.2).
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                          Effects& effects) {
@@ -31,7 +32,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRe
 template <class P>
 bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                                   Effects& effects) {
-    // 1. Refuse the vote if the candidate's term is stale (5.1).
+    // 1. Refuse the vote if the candidate's term is stale (Raft paper, section 5.1).
     if (m.term < s.disk.current_term) {
         effects.note(
             "[refuses_vote_stale_term] refuses because the request's term {term} is older than its "
@@ -39,8 +40,9 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
             m.term, s.disk.current_term);
         return false;
     }
-    // 2. Grant the vote only if no other candidate got it in this term (5.2), and only if the
-    // candidate's log is at least as up-to-date as this node's log (5.4.1).
+    // 2. Grant the vote only if no other candidate got it in this term (Raft paper, section 5.2),
+    // and only if the candidate's log is at least as up-to-date as this node's log (Raft paper,
+    // section 5.4.1).
     if (s.disk.voted_for != no_node && s.disk.voted_for != from && !Bug::double_vote(ctx)) {
         effects.note(
             "[refuses_vote_already_voted] refuses because its vote in term {term} went to node "
@@ -57,8 +59,8 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
         s.disk.voted_for = from;
         effects.persist();  // The vote must be on the disk before the reply is sent.
     }
-    // Only a granted vote restarts the election timer. If a refusal did, a candidate with a stale
-    // log could keep the other nodes from running for election.
+    // Only a granted vote restarts the election timer. If a refusal restarted it too, a candidate
+    // with a stale log could keep the other nodes from running for election.
     await_leader(s, ctx, effects);
     Extensions::cancel_pre_vote(s, effects);
     effects.note("[grants_vote] grants its vote in term {term} to node {candidate:node}", m.term,
@@ -66,7 +68,8 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
     return true;
 }
 
-// The election restriction (5.4.1): a voter rejects a candidate whose log is behind its own.
+// A voter rejects a candidate whose log is behind the voter's own. This is the election restriction
+// (Raft paper, section 5.4.1).
 template <class P>
 bool RaftElection<P>::accepts_log(const RaftOptions& options, const LogEnd& candidate,
                                   const LogEnd& own) {
@@ -76,8 +79,8 @@ bool RaftElection<P>::accepts_log(const RaftOptions& options, const LogEnd& cand
 
 // --- AppendEntries RPC ---------------------------------------------------------------------------
 
-// A heartbeat is an AppendEntries without entries (5.2), so only step 1 of the receiver applies.
-// Steps 2 to 5 are in replication_rules.h.
+// A heartbeat is an AppendEntries without entries (Raft paper, section 5.2), so its receiver only
+// checks the term. The receiver's other steps concern the log, and are in replication_rules.h.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                          Effects& effects) {
@@ -88,7 +91,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartb
 template <class P>
 bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                                      Effects& effects) {
-    // 1. Reject the leader if its term is stale (5.1). Otherwise follow it.
+    // 1. Reject the leader if its term is stale (Raft paper, section 5.1). Otherwise follow it.
     if (m.term < s.disk.current_term && !Bug::two_term_variables(s, ctx, from, m.term, effects)) {
         effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}", m.term);
         return false;
@@ -102,7 +105,7 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
 // --- Rules for all servers -----------------------------------------------------------------------
 
 // If a request or a reply carries a newer term, the receiver adopts that term and becomes a
-// follower (5.1). Then it handles the message.
+// follower (Raft paper, section 5.1). Then it handles the message.
 template <class P>
 void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                                  Effects& effects) {
@@ -131,7 +134,9 @@ void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effect
     effects.note("[adopts_term] adopts the newer term {term}", term);
     if (s.memory.role == Role::leader) {
         stop_heartbeats(ctx, effects);
-        await_leader(s, ctx, effects);  // A leader has no election timeout, so it needs one now.
+        // A leader has no election timeout, so the node must start one now that it becomes a
+        // follower.
+        await_leader(s, ctx, effects);
         Extensions::on_step_down(s, effects);
     } else if (s.memory.role == Role::candidate) {
         stop_retries(ctx, effects);
@@ -148,7 +153,7 @@ void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effect
 
 // --- Rules for followers -------------------------------------------------------------------------
 
-// A server starts as a follower (5.2).
+// A server starts as a follower (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
     Extensions::on_process_start(ctx, effects);
@@ -159,7 +164,8 @@ void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// After a crash, a server is a follower again. It keeps its term, its vote and its log (Figure 2).
+// After a crash, a server is a follower again. It keeps its term, its vote and its log (Raft paper,
+// Figure 2).
 template <class P>
 void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects) {
     Extensions::on_process_start(ctx, effects);
@@ -169,7 +175,7 @@ void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects)
 }
 
 // A node that hears from the leader of its term restarts its election timer. If the node is a
-// candidate, it also becomes a follower (5.2).
+// candidate, it also becomes a follower (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     if (s.memory.role != Role::follower) {
@@ -184,7 +190,8 @@ void RaftElection<P>::follow(State& s, const Context& ctx, NodeId leader, Effect
     Extensions::on_leader_contact(s, ctx, effects);
 }
 
-// Restarts the election timer with a random timeout, which makes split votes rare (5.2).
+// Restarts the election timer with a random timeout, which makes split votes rare (Raft paper,
+// section 5.2).
 template <class P>
 void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& effects) {
     if (has_election_timer(s, ctx) && !Extensions::set_timer_with_backoff(s, ctx, effects)) {
@@ -192,8 +199,8 @@ void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& 
     }
 }
 
-// In Figure 2, every node may run for election. A learner or a removed member may not, so it needs
-// no election timer.
+// In Figure 2 of the Raft paper, every node may run for election. A learner or a removed member may
+// not, so it needs no election timer.
 template <class P>
 bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
     return P::may_campaign(s, ctx, ctx.self) || Extensions::need_election_timer(ctx) ||
@@ -201,7 +208,7 @@ bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
 }
 
 // If the election timeout elapses, a follower becomes a candidate, and a candidate starts a new
-// election (5.2).
+// election (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects& effects) {
     if (Extensions::handle_election_timeout(s, ctx, effects)) {
@@ -215,7 +222,7 @@ void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects&
 // --- Rules for candidates ------------------------------------------------------------------------
 
 // To start an election, a node increments its term, votes for itself, restarts its election timer
-// and sends a vote request to all other servers (5.2).
+// and sends a vote request to all other servers (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::become_candidate(State& s, const Context& ctx, Effects& effects,
                                        bool by_transfer) {
@@ -243,7 +250,8 @@ void RaftElection<P>::count_own_vote(State& s, const Context& ctx) {
     s.memory.answered.insert(ctx.self);
 }
 
-// A candidate repeats its vote request until the voter replies (5.1), if retries are switched on.
+// A candidate sends its vote request to the voters. If retries are switched on, it repeats the
+// request to each voter until that voter replies (Raft paper, section 5.1).
 template <class P>
 void RaftElection<P>::request_votes(const State& s, const Context& ctx, bool is_retry,
                                     Effects& effects) {
@@ -255,7 +263,8 @@ void RaftElection<P>::request_votes(const State& s, const Context& ctx, bool is_
     }
 }
 
-// A candidate that receives votes from a majority of the servers becomes the leader (5.2).
+// A candidate that receives votes from a majority of the servers becomes the leader (Raft paper,
+// section 5.2).
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteReply& m,
                          Effects& effects) {
@@ -279,7 +288,8 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRe
 
 // --- Rules for leaders ---------------------------------------------------------------------------
 
-// A new leader immediately sends heartbeats to all servers, to prevent new elections (5.2).
+// A new leader immediately sends heartbeats to all servers, to prevent new elections (Raft paper,
+// section 5.2).
 template <class P>
 void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effects) {
     s.memory.role = Role::leader;
@@ -292,7 +302,7 @@ void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effec
     send_heartbeats(s, ctx, effects);
 }
 
-// The leader repeats its heartbeats at every heartbeat interval (5.2).
+// The leader repeats its heartbeats at every heartbeat interval (Raft paper, section 5.2).
 template <class P>
 void RaftElection<P>::send_heartbeats(State& s, const Context& ctx, Effects& effects) {
     if (!Extensions::replace_heartbeat(s, ctx, effects)) {
@@ -301,7 +311,8 @@ void RaftElection<P>::send_heartbeats(State& s, const Context& ctx, Effects& eff
     effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
 }
 
-// Figure 2 needs only the term of a heartbeat's reply, and `on_message` has already handled that.
+// Plain Raft uses only the term of a heartbeat's reply, and `on_message` has already handled the
+// term. Only extensions such as CheckQuorum use the reply for more.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
                          Effects& effects) {
@@ -385,12 +396,14 @@ void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& e
 
 // --- Stale messages and invariants, for the model checker ----------------------------------------
 
-// A reply that is too late now stays too late, because terms never decrease and every new election
-// has a new term.
+// Returns whether a reply is too late to have any effect on its receiver. Such a reply can never
+// matter again, because terms never decrease and every new election has a new term.
 template <class P>
 bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message& message) {
     if (!ctx.options.mutations.empty()) {
-        return false;  // Some planted bugs lower the term or count old replies.
+        // Some injected bugs lower the term or count old replies, so with a bug any reply may still
+        // matter.
+        return false;
     }
     const Term current = s.disk.current_term;
     if (const auto* reply = std::get_if<VoteReply>(&message)) {

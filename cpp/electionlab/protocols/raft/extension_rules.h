@@ -1,9 +1,9 @@
 // The rules of Raft's extensions: PreVote, CheckQuorum, leadership transfer, reads, withheld votes
 // and priorities. extensions.h has their options, sources and deviations.
 //
-// The file starts with the hooks that the rules of Figure 2 (election_rules.h) call. A hook is
-// inlined and only tests an option. Most other functions are EL_COLD, which keeps them out of the
-// code that runs for every message.
+// The file starts with the hooks that the basic rules in election_rules.h call. Each hook is
+// inlined and only tests whether its extension is switched on. Most other functions are marked
+// EL_COLD, which keeps them out of the code that runs for every message.
 #pragma once
 
 #include <algorithm>
@@ -27,8 +27,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- Hooks for messages ----------------------------------------------------------------------
 
-    /// Returns whether the node ignores a vote request, including its term, because the node still
-    /// has a leader (thesis, 4.2.3).
+    /// Returns whether the node ignores a vote request because it still has a leader. The node then
+    /// does not even adopt the request's term (Ongaro's thesis, section 4.2.3).
     template <class Kind>
     EL_HOT static bool ignore_message(State& s, const Context& ctx, NodeId from, const Kind& m,
                                       Effects& effects) {
@@ -45,8 +45,9 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// A pre-candidate does not adopt the term of a granted PreVote, because that would end the
-    /// campaign that the sender has just agreed to.
+    /// Returns whether the message grants a PreVote. A pre-candidate does not adopt the term of
+    /// such a message, because adopting a term would end the campaign that the sender has just
+    /// agreed to.
     template <class Kind>
     EL_HOT static bool is_granted_pre_vote(const Kind& m) {
         if constexpr (std::same_as<Kind, PreVoteReply>) {
@@ -75,8 +76,8 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    /// Sends a PreVote or transfer request in place of a `VoteRequest` if the campaign calls for
-    /// one. Returns whether it did so.
+    /// Sends a PreVoteRequest instead of a VoteRequest if the node is a pre-candidate, or a
+    /// TransferVoteRequest if the leader has asked it to take over. Returns whether it sent either.
     EL_HOT static bool replace_vote_request(const State& s, const Context& ctx, bool is_retry,
                                             Effects& effects) {
         if (!s.memory.extensions.pre_candidate && !s.memory.extensions.transferred) {
@@ -124,7 +125,8 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the failure detector has handled the heartbeat timer, which it shares.
+    /// Returns whether the separate failure detector has handled the heartbeat timeout. The
+    /// detector uses the same timer as Raft's heartbeats.
     EL_HOT static bool handle_heartbeat_timeout(State& s, const Context& ctx, Effects& effects) {
         if (!ctx.options.extensions.failure_detector) {
             return false;
@@ -133,8 +135,9 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    /// With priorities, even a voter that may not run for election needs an election timer. Its
-    /// timeouts lower its target priority, and without them it might never vote for anybody.
+    /// With priorities, even a voter that may not run for election needs an election timer. Each
+    /// timeout lowers the priority that the voter demands of a candidate, so without timeouts the
+    /// voter might never vote for anybody.
     EL_HOT static bool need_election_timer(const Context& ctx) {
         return !ctx.options.extensions.priorities.empty() && P::can_grant_votes(ctx);
     }
@@ -144,8 +147,8 @@ struct RaftExtensions : RaftMessages {
         return ctx.options.extensions.failure_detector;
     }
 
-    /// Sets the election timer with any backoff that is due, and returns true. On the fast path
-    /// there is no backoff, so it returns false and leaves the timer to the caller.
+    /// Sets the election timer, lengthened by any backoff, and returns true. If the options rule
+    /// out a backoff (`fast_path`), it returns false instead, and the caller sets the timer.
     EL_HOT static bool set_timer_with_backoff(const State& s, const Context& ctx,
                                               Effects& effects) {
         if (ctx.options.extensions.fast_path) {
@@ -164,7 +167,7 @@ struct RaftExtensions : RaftMessages {
     }
 
     /// The node may have acknowledged a leader's lease just before it crashed. To keep that lease
-    /// safe, it acts as if it had just heard from a leader.
+    /// safe, the restarted node withholds its vote as if it had just heard from a leader.
     static void on_restart(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.reads == ReadPolicy::lease) {
             record_leader_contact(s, ctx, effects);
@@ -175,7 +178,8 @@ struct RaftExtensions : RaftMessages {
     static void on_new_term(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.stickiness_by_ticks) {
             forget_leader(s, ctx);
-            // A node that never runs for election used the timer only to count ticks.
+            // A node that never runs for election was using the election timer only to count ticks
+            // since it last heard from the leader, so it no longer needs the timer.
             if (!Election::has_election_timer(s, ctx)) {
                 effects.cancel_timer(Timer::election);
             }
@@ -226,9 +230,11 @@ struct RaftExtensions : RaftMessages {
                (s.memory.extensions.withholds && ctx.clock < s.memory.extensions.withholds_until);
     }
 
-    // Normally a node withholds its vote only from a newer term. But it may have learned the
-    // candidate's term from another message, such as a late reply. With leases it then withholds
-    // its vote in that term too, because the previous leader's lease still relies on it.
+    // Returns whether the node withholds its vote from a candidate of `term`. Normally it does so
+    // only if that term is newer than its own. However, the node may already have learned the
+    // candidate's term from another message, such as a late reply. With leases, the node withholds
+    // its vote in that case too, because the previous leader's lease relies on this node not
+    // voting.
     EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term) {
         const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
                                   s.memory.leader == no_node;
@@ -236,8 +242,9 @@ struct RaftExtensions : RaftMessages {
         return (term > s.disk.current_term || guards_lease) && has_live_leader(s, ctx);
     }
 
-    // The node now withholds its vote for the minimum election timeout. A newer term does not end
-    // that period, because the leader's lease may depend on it.
+    // The node has heard from a leader, so it withholds its vote for the minimum election timeout.
+    // A newer term does not end that period, because the leader's lease may depend on the whole
+    // period.
     EL_COLD static void record_leader_contact(State& s, const Context& ctx, Effects& effects) {
         s.memory.extensions.withholds = true;
         s.memory.extensions.withholds_until = ctx.clock + ctx.options.election_timeout.min;
@@ -249,7 +256,7 @@ struct RaftExtensions : RaftMessages {
         cancel_pre_vote(s, effects);
     }
 
-    // With `stickiness_by_ticks`, a node can count its ticks only with the election timer. So that
+    // With `stickiness_by_ticks`, the election timer is a node's only way to count ticks, so the
     // timer first expires one tick before the minimum election timeout. The node then withholds its
     // vote for one more tick, and sets the timer to the rest of the timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
@@ -298,9 +305,10 @@ struct RaftExtensions : RaftMessages {
                                                        : ctx.options.extensions.top_priority();
     }
 
-    // A node runs for election only if its own priority reaches its target priority. At the first
-    // election timeout, the target is the highest priority in the cluster. Each further timeout
-    // lowers the target by a fifth, but by at least 10.
+    // A node runs for election only if its own priority is at least its target priority, which is
+    // the lowest priority that it accepts in a candidate. At the first election timeout, the target
+    // is the highest priority in the cluster. Each further timeout lowers the target by a fifth or
+    // by 10, whichever is more.
     EL_COLD static bool defers_to_higher_priority(State& s, const Context& ctx, Effects& effects) {
         std::int64_t& target = s.memory.extensions.target_priority;
         if (target == 0) {
@@ -347,7 +355,8 @@ struct RaftExtensions : RaftMessages {
         Election::request_votes(s, ctx, /*is_retry=*/false, effects);
     }
 
-    /// Turns a pre-candidate back into an ordinary follower. Other nodes are not affected.
+    /// Turns a pre-candidate back into an ordinary follower. Does nothing if the node is not a
+    /// pre-candidate.
     EL_HOT static void cancel_pre_vote(State& s, Effects& effects) {
         if (s.memory.extensions.pre_candidate) {
             end_pre_vote(s, effects);
@@ -376,8 +385,8 @@ struct RaftExtensions : RaftMessages {
         send(request);
     }
 
-    // Granting a PreVote does not bind the node. It changes neither its term nor its vote, and it
-    // does not restart its election timer.
+    // Granting a PreVote does not commit the node to anything. The node changes neither its term
+    // nor its vote, and does not restart its election timer.
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
                            Effects& effects) {
         if (Bug::prevote_ignores_lower_term(s, ctx, m.next_term)) {
@@ -418,7 +427,8 @@ struct RaftExtensions : RaftMessages {
         if (!s.memory.extensions.pre_candidate || m.next_term != s.disk.current_term + 1) {
             return;
         }
-        if (!ctx.options.extensions.pre_vote) {  // PreVote was switched off during the campaign.
+        // PreVote may have been switched off during the campaign, in which case the campaign ends.
+        if (!ctx.options.extensions.pre_vote) {
             return end_pre_vote(s, effects);
         }
         if (Bug::prevote_ignores_lower_term(s, ctx, m.term)) {
@@ -441,8 +451,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- CheckQuorum (thesis, 6.2) ---------------------------------------------------------------
 
-    // The leader runs this at every quorum timeout. It steps down unless a quorum has replied to it
-    // since the previous check.
+    // The leader runs this check at every quorum timeout. The leader steps down unless a quorum has
+    // replied since the previous check.
     EL_COLD static void check_quorum(State& s, const Context& ctx, Effects& effects) {
         if (!P::is_quorum(s, ctx, s.memory.answered)) {
             effects.note(
@@ -486,7 +496,8 @@ struct RaftExtensions : RaftMessages {
             return effects.note(
                 "[refuses_handover_not_leader] cannot hand over because it is not the leader");
         }
-        if (command.to == ctx.self) {  // As in etcd, this cancels a transfer in progress.
+        // As in etcd, a transfer to the leader itself cancels any transfer in progress.
+        if (command.to == ctx.self) {
             return on(s, ctx, CancelTransfer{}, effects);
         }
         if (command.to < 1 || command.to > ctx.members || !P::may_campaign(s, ctx, command.to)) {
@@ -547,7 +558,8 @@ struct RaftExtensions : RaftMessages {
         Election::become_candidate(s, ctx, effects, /*by_transfer=*/true);
     }
 
-    // The leader itself asked for this election, so voters ignore leader stickiness and priorities.
+    // The leader itself asked for this election, so a voter considers the request even if it still
+    // hears from the leader or the candidate's priority is low.
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
                            Effects& effects) {
         const bool granted =
@@ -611,12 +623,14 @@ struct RaftExtensions : RaftMessages {
             rounds.opened = ctx.clock;
             rounds.acknowledged.clear();
             rounds.acknowledged.insert(ctx.self);
-            close_round(s, ctx, effects);  // The leader may be a quorum by itself.
+            // The leader may be a quorum by itself, in which case the round is already complete.
+            close_round(s, ctx, effects);
         }
     }
 
-    // Once a quorum has acknowledged the open round of heartbeats, the leader knows that no newer
-    // leader was elected before it sent that round. So it can renew its lease and answer the reads.
+    // A round of heartbeats is open until a quorum has acknowledged it. The leader then knows that
+    // no newer leader was elected before it sent that round, so it can renew its lease and answer
+    // the waiting reads.
     static void close_round(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (!P::is_quorum(s, ctx, ext.rounds.acknowledged) || !P::may_read(s, ctx)) {
@@ -646,8 +660,9 @@ struct RaftExtensions : RaftMessages {
         if (m.term < s.disk.current_term) {
             effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
                          m.term);
-            // The reply carries round 0. The sender may lead a newer term by now, and it would
-            // mistake the old number for a round of that term, because each term counts from 1.
+            // The reply carries round 0 instead of the heartbeat's round. The old leader may lead a
+            // newer term by now, and each term numbers its rounds from 1, so that leader could
+            // mistake the old round for a current one.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
         }
         Election::follow(s, ctx, from, effects);

@@ -34,13 +34,17 @@
 
 namespace electionlab {
 
-/// How a leader makes sure that it still leads before it answers a read (thesis, 6.4).
+/// How a leader makes sure that it still leads before it answers a read (Ongaro's thesis,
+/// section 6.4).
 enum class ReadPolicy : std::uint8_t {
-    /// It first waits until a quorum acknowledges a round of heartbeats, like etcd's ReadIndex.
+    /// The leader first waits until a quorum acknowledges a round of heartbeats, like etcd's
+    /// ReadIndex.
     confirmed,
-    /// It answers immediately while its lease holds, and otherwise as with `confirmed` (6.4.1).
+    /// The leader answers immediately while its lease holds, and otherwise waits as with
+    /// `confirmed` (Ongaro's thesis, section 6.4.1).
     lease,
-    unchecked,  ///< It answers immediately, so a leader that has been replaced returns stale data.
+    /// The leader answers immediately, so it may return stale data if it has been replaced.
+    unchecked,
 };
 
 struct RaftExtensionOptions {
@@ -61,10 +65,12 @@ struct RaftExtensionOptions {
     bool heartbeats_wait_for_disk = true;
     bool vote_requests_wait_for_disk = true;
     bool election_timer_waits_for_disk = false;
-    /// `prepare` sets this if all nodes are equal, timeouts have no backoff, and no rule depends on
-    /// when the leader was last heard. The handlers can then skip those checks.
+    /// Whether the handlers can skip the checks for most extensions. `prepare` sets this if all
+    /// nodes are ordinary voters, timeouts have no backoff, and no rule depends on when a node last
+    /// heard from the leader.
     bool fast_path = false;
-    /// `prepare` sets this if no rule uses the replies to heartbeats, apart from their terms.
+    /// Whether the leader needs nothing from a heartbeat's reply except its term. `prepare` sets
+    /// this.
     bool ignores_replies = false;
 
     template <class Self, class Visit>
@@ -152,7 +158,8 @@ struct RaftExtensionOptions {
     [[nodiscard]] std::int64_t priority(NodeId node) const {
         return priorities.empty() ? 1 : priorities[node - 1];
     }
-    /// The highest priority in the cluster, which is each node's initial target priority.
+    /// Returns the highest priority in the cluster. Initially, a node accepts only candidates with
+    /// this priority.
     [[nodiscard]] std::int64_t top_priority() const {
         return *std::ranges::max_element(priorities);
     }
@@ -168,10 +175,10 @@ struct RaftExtensionOptions {
     [[nodiscard]] bool tracks_leader() const {
         return !fast_path && (pre_vote || withholds_votes() || !priorities.empty());
     }
-    /// The length of a leader's lease on its own clock, counted from when it sent the round of
-    /// heartbeats. A follower that acknowledges the round withholds its vote for `timeout` on the
-    /// follower's clock. If clock rates lie between 1 - r and 1 + r, a lease of timeout * (1 - r) /
-    /// (1 + r) ends before that period does.
+    /// Returns the length of a leader's lease on its own clock, counted from when it sent a round
+    /// of heartbeats. A follower that acknowledges the round withholds its vote for `timeout` on
+    /// the follower's clock, and the lease must end before that. If clock rates lie between 1-r and
+    /// 1+r, the lease is therefore `timeout` times (1-r)/(1+r).
     [[nodiscard]] Duration lease(Duration timeout) const;
 };
 
@@ -183,8 +190,8 @@ struct RaftExtensionMemory {
     struct Rounds {
         std::int64_t sent = 0;  ///< The number of rounds sent in this term.
         std::int64_t open = 0;  ///< The round that is waiting for a quorum, or 0 if there is none.
-        Instant opened;         ///< When the open round was sent, on the leader's clock.
-        /// The nodes that acknowledged the open round or a later one.
+        Instant opened;         ///< When the leader sent the round `open`, on its own clock.
+        /// The nodes that have acknowledged the round `open` or a later one.
         NodeSet<MaxNodes> acknowledged;
         EL_FIELDS(Rounds, sent, open, opened, acknowledged)
     };
@@ -192,27 +199,33 @@ struct RaftExtensionMemory {
     struct Reads {
         std::int64_t answered = 0;
         std::int64_t refused = 0;
-        std::int64_t waiting = 0;  ///< Reads that wait for the open round of heartbeats.
-        std::int64_t queued = 0;   ///< Reads that wait for the round after the open one.
+        /// The number of reads that will be answered when a quorum acknowledges the heartbeats that
+        /// are in flight.
+        std::int64_t waiting = 0;
+        /// The number of reads that arrived after those heartbeats were sent, and so need another
+        /// round of heartbeats.
+        std::int64_t queued = 0;
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
-    /// Whether the node is asking for PreVotes. Its role is still follower.
+    /// Whether the node is asking for PreVotes. Meanwhile its role is still follower.
     bool pre_candidate = false;
     /// Whether the node became a candidate through a leadership transfer.
     bool transferred = false;
     /// Whether the node has heard from a leader, so that `withholds_until` is valid.
     bool withholds = false;
-    /// The number of election timeouts since the node last knew a leader, for the backoff.
+    /// The number of election timeouts since the node last knew a leader. The backoff of the
+    /// election timeout grows with this number.
     std::uint8_t timeouts = 0;
     /// The node withholds its vote until this time on its own clock. With `stickiness_by_ticks`,
-    /// the value is `never` until the last tick of that period begins.
+    /// the node counts ticks instead, so the value is `never` until only one tick is left.
     Instant withholds_until;
-    /// The lowest priority that the node accepts in a candidate. Hearing from a leader resets it to
-    /// 0, which stands for the highest priority in the cluster.
+    /// The lowest priority that the node accepts in a candidate. When the node hears from a leader,
+    /// the value is reset to 0, which stands for the highest priority in the cluster.
     std::int64_t target_priority = 0;
     /// The target of the leadership transfer that is in progress, if any.
     NodeId transfer_to = no_node;
-    /// Whether the leader has started a leadership transfer in this term, which rules out a lease.
+    /// Whether the leader has started a leadership transfer in this term. If so, it takes no lease
+    /// for the rest of the term.
     bool lease_given_up = false;
     Instant lease_until;  ///< When the leader's lease ends, on its own clock.
     /// Whether the leader has acquired a lease, so that `lease_until` is valid.

@@ -1,7 +1,8 @@
-// Raft's rules for membership changes (section 6 of the paper; thesis, chapter 4), for leadership
-// transfer and for resignation. Only raft_log.cpp includes this file.
+// Raft's rules for membership changes (Raft paper, section 6, and Ongaro's thesis, chapter 4), for
+// leadership transfer and for resignation. Only raft_log.cpp includes this file.
 //
-// A call of `Bug::...` is a planted bug that is off by default; see log_mutations.h.
+// Each call of `Bug::...` marks a bug that can be injected and is off by default. The bugs are
+// defined in log_mutations.h.
 #pragma once
 
 #include <algorithm>
@@ -22,13 +23,15 @@ auto RaftLog::membership_at(const State& s, Index index) -> const Membership& {
     return place > 0 ? all.at(place) : none;
 }
 
-// A node uses the latest configuration in its log, whether or not it is committed (6).
+// A node uses the latest configuration in its log, whether or not it is committed (Raft paper,
+// section 6).
 const Configuration& RaftLog::active_configuration(const State& s, const Context& ctx) {
     return !Bug::configuration_on_apply(ctx) ? configuration(s)
                                              : membership_at(s, s.memory.commit_index).members;
 }
 
-// A joint configuration needs separate majorities of the old and of the new voters (6).
+// A joint configuration needs separate majorities of the old and of the new voters (Raft paper,
+// section 6).
 bool RaftLog::is_quorum(const State& s, const Context& ctx, const Nodes& nodes) {
     const Configuration& members = active_configuration(s, ctx);
     const bool reached = members.is_quorum([&](NodeId node) { return nodes.contains(node); },
@@ -48,7 +51,7 @@ bool RaftLog::may_vote(const State& s, const Context& ctx, NodeId node) {
 }
 
 // A voter that is being removed may still run for election until its removal is committed, because
-// it may be the only node whose log is new enough to win (thesis, 4.2.2).
+// it may be the only node whose log is new enough to win (Ongaro's thesis, section 4.2.2).
 bool RaftLog::may_campaign(const State& s, const Context& ctx, NodeId node) {
     const bool is_leaving =
         latest_membership(s).index > s.memory.commit_index &&
@@ -97,7 +100,7 @@ void RaftLog::on(State& s, const Context& ctx, const RemoveMember& command, Effe
 
 // Moves one node into the voters or the learners, or removes it if `into` is null. This needs no
 // joint consensus, because every old majority overlaps every new one if only one voter changes
-// (thesis, 4.1).
+// (Ongaro's thesis, section 4.1).
 void RaftLog::change_single_member(State& s, const Context& ctx, NodeId node,
                                    Nodes Configuration::* into, Effects& effects) {
     if (node < 1 || node > ctx.members) {
@@ -178,11 +181,14 @@ bool RaftLog::has_uncommitted_configuration(const State& s, const Context& ctx) 
 Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     Configuration next = configuration(s);
     const PendingChange& change = s.memory.change;
-    if (next.is_joint() || change.members.empty()) {  // Any leader completes a joint change (6).
+    if (next.is_joint() || change.members.empty()) {
+        // If the configuration is joint, the next step is to drop the old voters. Any leader does
+        // this, even one that did not start the change (Raft paper, section 6).
         next.old_voters.clear();
         return next;
     }
-    bool caught_up = true;  // A new voter first catches up as a learner (thesis, 4.2.1).
+    // A new voter first catches up as a learner (Ongaro's thesis, section 4.2.1).
+    bool caught_up = true;
     for (NodeId node = 1; node <= ctx.members && !Bug::no_catch_up(ctx); ++node) {
         if (change.members.has_voter(node) && !next.has_voter(node)) {
             const Index match = s.memory.progress[node - 1].match_index;
@@ -199,8 +205,9 @@ Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     return {change.members.voters, joint ? next.voters : Nodes{}, change.members.learners};
 }
 
-// Takes the next step of a membership change, and returns whether it appended a configuration. A
-// leader that is no longer a voter steps down once that configuration is committed (6).
+// Takes the next step of a membership change, and returns whether a configuration was appended. A
+// leader steps down once a configuration in which it is not a voter is committed (Raft paper,
+// section 6).
 bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     // The leader must first commit an entry of its own term. Until then, a node with a competing
     // configuration from an earlier term could still win an election. Ongaro added this rule in
@@ -240,9 +247,9 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     return true;
 }
 
-// Checks the invariant `one_configuration_at_a_time`. A node's latest configuration must be in its
-// log, and its quorums must overlap those of the previous configuration. A leader may append it
-// only after the previous configuration is committed.
+// Checks the invariant `one_configuration_at_a_time`. A node's latest configuration must be in the
+// node's log, and the quorums of that configuration must overlap those of the previous one. A
+// leader may append a configuration only after the previous one is committed.
 bool RaftLog::has_one_configuration(const State& s) {
     const auto& [index, now] = latest_membership(s);
     if (index <= 0) {
@@ -252,7 +259,8 @@ bool RaftLog::has_one_configuration(const State& s) {
         return false;
     }
     const auto& [earlier, before] = membership_at(s, index - 1);
-    if (before.empty()) {  // A snapshot has replaced the previous configuration.
+    // A snapshot has replaced the previous configuration, so there is nothing to compare.
+    if (before.empty()) {
         return true;
     }
     const int changed = std::popcount(now.voters.words()[0] ^ before.voters.words()[0]);
@@ -266,7 +274,7 @@ bool RaftLog::has_one_configuration(const State& s) {
 // --- Leadership transfer and resignation ---------------------------------------------------------
 
 // The leader sends TimeoutNow only when the target has its whole log, because the target could
-// otherwise lose the election (thesis, 3.10).
+// otherwise lose the election (Ongaro's thesis, section 3.10).
 void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
     const NodeId target = s.memory.extensions.transfer_to;
     if (s.memory.progress[target - 1].match_index < s.disk.log.last_index() &&
@@ -300,16 +308,18 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
     Election::step_down(s, ctx, effects);
 }
 
-// A follower's rank among the successors determines how soon it runs for election. The leader
-// breaks ties by node id, but that does not break the checker's symmetry, because the rank only
-// sets the length of a timeout.
+// A follower's position in the list of successors determines how soon it runs for election. The
+// leader orders equally up-to-date successors by node id. The model checker may still treat nodes
+// as interchangeable, because the position only sets the length of a timeout.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
         return;
     }
     s.memory.leader = no_node;
-    Extensions::stop_withholding(s);  // The leader's lease ended when it resigned.
+    // The leader's lease ended when it resigned, so this node need not withhold its vote any
+    // longer.
+    Extensions::stop_withholding(s);
     effects.cancel_timer(RaftTimer::election);
     Election::await_leader(s, ctx, effects);
     const Duration limit = ctx.options.election_timeout.min;

@@ -1,4 +1,4 @@
-// The bugs that can be planted in Raft's election. docs/teaching/museum.md tells the story of each.
+// The bugs that can be injected into Raft's election. docs/teaching/museum.md describes each one.
 //
 // A rule calls `Bug::name(...)` at the point where the bug changes it. Unless the option
 // `mutations` contains that name, the call does nothing and returns false or no value.
@@ -23,7 +23,9 @@ enum class RaftMutation : std::uint8_t {
     longer_and_later_log_check,  ///< A voter rejects a shorter log, even if its last term is newer.
     answers_counted,             ///< A candidate counts a duplicated vote twice.
     stale_grants_counted,        ///< A candidate counts votes from its earlier terms.
-    two_term_variables,          ///< A node checks heartbeats against its last leader's term.
+    /// A node compares a heartbeat's term with the term of its last leader instead of its own
+    /// current term.
+    two_term_variables,
     removed_server_campaigns,    ///< A node that is not a voter still runs for election.
     prevote_ignores_lower_term,  ///< A node silently drops PreVote messages from older terms.
     precandidate_keeps_leader,   ///< A pre-candidate acts as if it had just heard from its leader.
@@ -31,7 +33,7 @@ enum class RaftMutation : std::uint8_t {
     prevote_without_log_check,   ///< A node grants a PreVote without comparing logs.
 };
 
-/// The code of the planted bugs. The rules of the protocol P refer to this struct as `Bug`.
+/// The code of the injectable bugs. The rules of the protocol P refer to this struct as `Bug`.
 template <class P>
 struct RaftBugs {
     using State = typename P::State;
@@ -59,7 +61,8 @@ struct RaftBugs {
     }
 
     // --- Bugs that replace a check or add a step ---
-    /// Returns the result of a wrong comparison of two `LogEnd`s, if one of the three is planted.
+    /// If one of the three bugs in the comparison of logs is injected, returns whether the faulty
+    /// comparison accepts the candidate's log. Otherwise returns no value.
     static std::optional<bool> wrong_log_check(const auto& options, const auto& candidate,
                                                const auto& own) {
         if (options.has(RaftMutation::no_log_check)) {
@@ -74,7 +77,8 @@ struct RaftBugs {
         return std::nullopt;
     }
 
-    /// Erases the vote at a restart, which has the same effect as never writing it.
+    /// If this bug is injected, erases the vote at a restart, which has the same effect as never
+    /// writing the vote to the disk.
     static void vote_not_persisted(State& s, const Context& ctx) {
         if (ctx.options.has(RaftMutation::vote_not_persisted)) {
             s.disk.voted_for = no_node;
@@ -94,7 +98,8 @@ struct RaftBugs {
         }
     }
 
-    /// The votes are a set, so a duplicated vote is recorded under a node that has not voted yet.
+    /// If this bug is injected, counts a duplicated vote twice. The votes are a set, so the
+    /// duplicate is recorded under a node that has not voted yet.
     static void answers_counted(State& s, const Context& ctx, NodeId voter) {
         if (ctx.options.has(RaftMutation::answers_counted)) {
             while (s.memory.votes.contains(voter) && s.memory.votes.size() < ctx.members) {
@@ -104,8 +109,8 @@ struct RaftBugs {
         }
     }
 
-    /// A node that has no leader in its own term goes back to the stale term of a heartbeat.
-    /// Returns whether it did so.
+    /// If this bug is injected, a node that has no leader in its own term goes back to the stale
+    /// term of a heartbeat. Returns whether the node did so.
     EL_HOT static bool two_term_variables(State& s, const Context& ctx, NodeId leader, Epoch term,
                                           Effects& effects) {
         if (s.memory.leader != no_node || !ctx.options.has(RaftMutation::two_term_variables)) {
@@ -120,7 +125,8 @@ struct RaftBugs {
         return true;
     }
 
-    /// Returns whether the node drops a PreVote request or reply because of its term.
+    /// Returns whether this bug is injected and makes the node drop a PreVote request or reply from
+    /// an older term.
     static bool prevote_ignores_lower_term(const State& s, const Context& ctx, Epoch term) {
         return term < s.disk.current_term &&
                ctx.options.has(RaftMutation::prevote_ignores_lower_term);

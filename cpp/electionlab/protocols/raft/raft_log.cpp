@@ -23,8 +23,9 @@ About RaftLog::about() {
     return about;
 }
 
-// Returns a label such as "7" for a value, "no-op", "{1,2,3}" for a configuration,
-// "{1,2,3}&{3,4,5}" for a joint configuration, or "{1,2,3}+{4}" for one with a learner.
+// Returns a short label for the entry. A client's value is shown as its number, a no-op as "no-op",
+// and a configuration as its voters, such as "{1,2,3}". A joint configuration looks like
+// "{1,2,3}&{3,4,5}", and one with a learner like "{1,2,3}+{4}".
 std::string RaftLog::Entry::label() const {
     if (!members) {
         return value ? std::to_string(*value) : "no-op";
@@ -54,7 +55,7 @@ auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
 
 // In a run with an `initial_leader`, all members have already committed the leader's no-op. But if
 // the options give initial logs, the leader has only just been elected and still has to repair
-// those logs (Figure 7).
+// those logs (Raft paper, Figure 7).
 auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
     Disk disk = initial_disk(options, node);
     const Term term = Raft<>::warm_disk(options, node, leader).current_term;
@@ -82,10 +83,13 @@ WriteRules RaftLog::write_rules(const Options& options) {
 
 // --- Inputs --------------------------------------------------------------------------------------
 
-// Runs the handler of an input, and then the rules that depend only on the resulting state.
+// Runs the handler of a message, timer or command, and then applies the rules that depend only on
+// the resulting state, such as advancing the commit index.
 template <class Handler>
 void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
-    if (leads(s)) {  // A script may have made the node a leader without an election.
+    // A script may have made the node a leader without an election, so `progress` may still be
+    // empty.
+    if (leads(s)) {
         s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
     }
     const bool had_timeout = Election::has_election_timer(s, ctx), led = leads(s);
@@ -103,7 +107,8 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
         threshold > 0 && s.memory.commit_index - threshold >= s.disk.snapshot_index) {
         on(s, ctx, TakeSnapshot{}, effects);
     }
-    // A new configuration can start or stop the election timer.
+    // A new configuration may have given or taken away this node's right to run for election, so
+    // start or stop its election timer accordingly.
     if (!leads(s) && Election::has_election_timer(s, ctx) != (had_timeout || led)) {
         effects.cancel_timer(RaftTimer::election);
         if (s.memory.leader != no_node) {
@@ -115,8 +120,9 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
     clear_unused_fields(s, ctx);
 }
 
-// Advances the commit index and the membership change until neither moves. A loop is needed because
-// a commit can allow the next configuration, and a new configuration can allow a commit.
+// Advances the commit index and the membership change until neither can advance further. A loop is
+// needed because a commit can allow the next configuration, and a new configuration can allow a
+// commit.
 void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     do {
         advance_commit_index(s, ctx, effects);
@@ -124,13 +130,14 @@ void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     if (leads(s)) {
         await_own_write(s, ctx, effects);
     }
-    if (s.memory.extensions.rounds.open !=
-        0) {  // Reads may have been waiting for the no-op to commit.
+    // Reads may have been waiting for the leader's no-op to commit, so try to answer them now.
+    if (s.memory.extensions.rounds.open != 0) {
         Extensions::close_round(s, ctx, effects);
     }
 }
 
-// Clears the fields that no rule will read again, so that the checker finds fewer distinct states.
+// Clears the fields that no rule will read again, so that the model checker finds fewer distinct
+// states.
 void RaftLog::clear_unused_fields(State& s, const Context& ctx) {
     Memory& memory = s.memory;
     const bool asks = memory.role == Role::candidate || memory.extensions.pre_candidate;
@@ -165,11 +172,14 @@ void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// A node that lost its disk has forgotten its votes and the entries that it acknowledged. It
-// cannot safely take part under its old identity, so another node must replace it (thesis, 3.8).
+// A node that lost its disk has forgotten its votes and the entries that it acknowledged. It cannot
+// safely take part under its old identity, so another node must replace it (Ongaro's thesis,
+// section 3.8).
 void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (has_lost_disk(s.disk)) {
-        Extensions::on_process_start(ctx, effects);  // The process runs, although Raft does not.
+        // Raft does not start on this node, but the process still runs, and so does its failure
+        // detector.
+        Extensions::on_process_start(ctx, effects);
         return effects.note(
             "[lost_disk] has lost its disk, so it stays silent and must be replaced");
     }
@@ -248,8 +258,9 @@ std::vector<Property<RaftLog>> RaftLog::properties() {
     return all;
 }
 
-// Initial logs, terms and members do not break the symmetry of the nodes, because they become part
-// of the state and no rule reads those options later.
+// Returns whether the model checker may treat the nodes as interchangeable. Initial logs, terms and
+// members do not prevent this, because they become part of the state and no rule reads those
+// options later.
 bool RaftLog::symmetric(const Options& options) {
     RaftOptions rules = options;
     rules.logs.clear();
@@ -272,9 +283,9 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
     return has_lost_disk(s.disk) || is_useless_refusal || Election::is_stale(s, ctx, message);
 }
 
-// With majority quorums, this returns nothing, and the simulator derives the reason from the nodes'
-// configurations. With any other quorum the voters never change, so the election's explanation
-// applies.
+// Explains why no leader can be elected. With majority quorums, this returns nothing, because the
+// simulator derives the reason from the nodes' configurations. With any other quorum the voters
+// never change, so the explanation of `Raft` applies.
 std::optional<std::string> RaftLog::why_no_leader(const Options& options,
                                                   std::span<const View> views) {
     if (options.extensions.quorum.kind == Quorum::Kind::majority) {

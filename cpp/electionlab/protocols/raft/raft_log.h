@@ -58,7 +58,8 @@ struct RaftLog : RaftMessages {
         LogEnd previous;
         std::vector<Entry> entries;
         Index commit = 0;  ///< The leader's commit index.
-        /// The number of the round of heartbeats (see `RoundHeartbeat`), or 0.
+        /// The number of the round of heartbeats that this message belongs to (see
+        /// `RoundHeartbeat`). It is 0 if no read or lease depends on the reply.
         std::int64_t round = 0;
         EL_FIELDS(AppendEntries, term, previous, entries, commit, round)
     };
@@ -66,8 +67,8 @@ struct RaftLog : RaftMessages {
     struct AppendReply {
         Term term = 0;
         bool success = false;
-        /// On success, the logs match up to this index. On failure, it is the highest index at
-        /// which they might match.
+        /// On success, the two logs match up to this index. On failure, this is the highest index
+        /// at which the logs might match.
         Index index = 0;
         std::int64_t round = 0;
         EL_FIELDS(AppendReply, term, success, index, round)
@@ -131,8 +132,9 @@ struct RaftLog : RaftMessages {
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;
-        /// The entries up to `snapshot_index` stand for the snapshot, so a leader sends them only
-        /// all together, in InstallSnapshot.
+        /// The whole log, including the entries up to `snapshot_index`. Those entries represent the
+        /// snapshot, so a leader never sends them individually, but only all together in
+        /// InstallSnapshot.
         Log<Entry> log;
         Index snapshot_index = 0;
         /// The snapshot's configuration, followed by the configurations in the log. The list is
@@ -145,10 +147,12 @@ struct RaftLog : RaftMessages {
     };
     struct Progress {
         Index next_index = 0;
-        /// The last index known to be on that node's disk. The leader also tracks its own.
+        /// The last index that the leader knows to be on this node's disk. The leader keeps such an
+        /// index for its own disk too.
         Index match_index = 0;
         EL_FIELDS(Progress, next_index, match_index)
-        /// Permutes the list when the checker renames nodes, because the list is indexed by node.
+        /// Reorders the list when the model checker permutes the node ids, because the list is
+        /// indexed by node.
         friend void rename_nodes(std::vector<Progress>& all, std::span<const NodeId> names) {
             const std::vector<Progress> before = all;
             for (std::size_t i = 0; i < all.size(); ++i) {
@@ -172,9 +176,11 @@ struct RaftLog : RaftMessages {
         Index commit_index = 0;
         /// At the leader, the progress of each node, starting with node 1.
         std::vector<Progress> progress;
-        /// At the leader, the requested change. It has no members if none is pending.
+        /// At the leader, the membership change that a client has requested. Its `members` are
+        /// empty if no change is pending.
         PendingChange change;
-        /// At the leader, the index of the entry whose write `Timer::written` waits for.
+        /// At the leader, the index of the entry that is being written to its disk.
+        /// `Timer::written` expires when that write is complete.
         Index writing = 0;
         GhostState<Entry> ghost;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions, commit_index, progress, change,
@@ -216,7 +222,8 @@ struct RaftLog : RaftMessages {
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Invariant<RaftLog>, 3> invariants();
     static std::vector<Property<RaftLog>> properties();
-    /// Tells the checker which fields hold terms that it may renumber, including those of entries.
+    /// Tells the model checker which fields hold terms that it may renumber. These include the
+    /// terms of log entries.
     static constexpr bool is_epoch(std::string_view, std::string_view field) {
         return field == "current_term" || field == "term" || field == "next_term";
     }

@@ -1,5 +1,5 @@
-// The options of `RaftLog`, which adds options for the log and the members to those of the
-// election.
+// The options of `RaftLog`, which extend the election's options with options for the log and the
+// members.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,8 @@
 
 namespace electionlab {
 
-/// Numbers the election's mutations and then the log's, so that one option can name both kinds.
+/// A mutation (injectable bug) of either the election or the log. The election's mutations are
+/// numbered first and the log's after them, so that one option can name both kinds.
 enum class AnyRaftMutation : std::uint8_t {};
 inline constexpr std::size_t election_mutations = detail::count_values<RaftMutation>();
 constexpr std::string_view enum_name(AnyRaftMutation mutation) {
@@ -31,7 +32,8 @@ struct RaftLogOptions : RaftOptions {
     std::int64_t version = 0;
     std::vector<std::int64_t> accepted_versions;
     Mutations<AnyRaftMutation> all_mutations;
-    Configuration initial_members;  ///< `prepare` derives this from `voters` and `learners`.
+    /// The initial configuration, which `prepare` derives from `voters` and `learners`.
+    Configuration initial_members;
 
     static constexpr std::array live{"pre_vote", "priority_takeover", "accepted_versions"};
 

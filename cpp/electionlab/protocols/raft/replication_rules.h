@@ -1,8 +1,9 @@
-// Raft's rules for the log, in the order of Figure 2 of the paper: the AppendEntries RPC, and the
-// rules for all servers and for leaders. Snapshots (Figure 13) follow at the end. Numbers such as
-// (5.3) are sections of the paper. Only raft_log.cpp includes this file.
+// Raft's rules for the log, in the order of Figure 2 of the Raft paper: the AppendEntries RPC, and
+// the rules for all servers and for leaders. Snapshots (Raft paper, Figure 13) follow at the end.
+// Only raft_log.cpp includes this file.
 //
-// A call of `Bug::...` is a planted bug that is off by default; see log_mutations.h.
+// Each call of `Bug::...` marks a bug that can be injected and is off by default. The bugs are
+// defined in log_mutations.h.
 #pragma once
 
 #include <algorithm>
@@ -17,12 +18,13 @@ namespace electionlab {
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries& m,
                  Effects& effects) {
     const Index last = s.disk.log.last_index(), previous = m.previous.index;
-    // 1. Reject the entries if the leader's term is stale (5.1).
+    // 1. Reject the entries if the leader's term is stale (Raft paper, section 5.1).
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
         return effects.send(from, AppendReply{s.disk.current_term, false, last, 0});
     }
-    // 2. Reject them if the log lacks the entry that precedes them (5.3). An entry inside the
-    // snapshot always matches, because it is committed, and so every later leader has it.
+    // 2. Reject the entries if the log lacks the entry that precedes them (Raft paper,
+    // section 5.3). An entry inside the snapshot always matches, because it is committed and so
+    // every later leader has it.
     const bool matches = entry_id(s, previous) == m.previous || previous < s.disk.snapshot_index ||
                          Bug::no_consistency_check(ctx);
     if (previous > last || !matches) {
@@ -32,7 +34,7 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
             previous, m.previous.term);
         return effects.send(from, AppendReply{m.term, false, retry_index(s, previous), m.round});
     }
-    // 3. and 4. Delete the conflicting entries, and append the new ones (5.3).
+    // 3. and 4. Delete the conflicting entries, and append the new ones (Raft paper, section 5.3).
     const Index last_new = store_entries(s, ctx, m, effects);
     // 5. Commit up to the leader's commit index, but not beyond the last new entry.
     Index limit = last_new;
@@ -41,8 +43,9 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
     effects.send(from, AppendReply{m.term, true, last_new, m.round});
 }
 
-// A follower deletes entries only if they conflict with new ones (5.3). It keeps any others that
-// follow, because the message may be a delayed one, and it may have acknowledged them since.
+// A follower deletes entries only if they conflict with the received ones (Raft paper,
+// section 5.3). It keeps any further entries of its log, because the message may be a delayed one
+// and the follower may already have acknowledged those entries.
 auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
     -> Index {
     const Log<Entry> before = s.disk.log;
@@ -65,7 +68,7 @@ auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m
 }
 
 // Returns the hint that a follower sends with a rejection. The hint lets the leader skip all
-// entries of the conflicting term at once (end of 5.3).
+// entries of the conflicting term at once (Raft paper, end of section 5.3).
 auto RaftLog::retry_index(const State& s, Index rejected) -> Index {
     if (rejected > s.disk.log.last_index()) {
         return s.disk.log.last_index();
@@ -84,7 +87,7 @@ void RaftLog::append(State& s, const Entry& entry) {
 }
 
 // Deletes the entries after `last`. If one of them is a configuration, the previous configuration
-// takes effect again (thesis, 4.1).
+// takes effect again (Ongaro's thesis, section 4.1).
 void RaftLog::truncate(State& s, const Context& ctx, Index last, Effects& effects) {
     if (last >= s.disk.log.last_index()) {
         return;
@@ -99,7 +102,7 @@ void RaftLog::truncate(State& s, const Context& ctx, Index last, Effects& effect
 
 // --- Rules for all servers -----------------------------------------------------------------------
 
-// A node applies entries as soon as it learns that they are committed (5.3).
+// A node applies entries as soon as it learns that they are committed (Raft paper, section 5.3).
 void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects) {
     if (index <= s.memory.commit_index) {
         return;
@@ -119,8 +122,9 @@ void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects
 
 // --- Rules for leaders: sending entries ----------------------------------------------------------
 
-// A new leader initialises nextIndex and matchIndex for every server (Figure 2). It does not know
-// which entries are committed, so it appends a no-op entry and finds out by committing that (8).
+// A new leader initialises nextIndex and matchIndex for every server (Raft paper, Figure 2). The
+// leader does not yet know which entries are committed, so it appends a no-op entry. Committing the
+// no-op also commits all earlier entries (Raft paper, section 8).
 void RaftLog::on_elected(State& s, const Context& ctx, Effects& effects) {
     s.memory.progress.assign(ctx.members, {s.disk.log.last_index() + 1, 0});
     if (!Bug::no_noop(ctx)) {
@@ -130,14 +134,15 @@ void RaftLog::on_elected(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The leader appends a client's command to its log, and replicates it (5.3).
+// The leader appends a client's command to its log, and replicates it (Raft paper, section 5.3).
 void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& effects) {
     if (!leads(s)) {
         return effects.note(
             "[refuses_value_not_leader] refuses the value {value} because it is not the leader",
             command.value);
     }
-    // New entries could keep the target of a leadership transfer from catching up (thesis, 3.10).
+    // The leader refuses new values during a leadership transfer, because new entries could keep
+    // the target from catching up (Ongaro's thesis, section 3.10).
     if (s.memory.extensions.transfer_to != no_node) {
         return effects.note(
             "[refuses_value_handover] refuses the value {value} because it is handing over",
@@ -148,8 +153,8 @@ void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& 
     replicate(s, ctx, {.term = s.disk.current_term, .value = command.value}, effects);
 }
 
-// Appends the entry and sends it to the followers. A follower that is more than one message behind
-// gets the entry later, after it has acknowledged the earlier entries.
+// Appends the entry and sends it to the followers. A follower that lacks more entries than fit into
+// one message gets this entry later, after it has acknowledged the earlier ones.
 void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effects& effects) {
     append(s, entry);
     effects.persist();
@@ -160,9 +165,9 @@ void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effect
     });
 }
 
-// The leader sends a follower the entries from that follower's nextIndex on (5.3). If a snapshot
-// has replaced some of them, it first tries the entries after the snapshot, because sending a
-// snapshot is expensive.
+// The leader sends a follower the entries that start at that follower's nextIndex (Raft paper,
+// section 5.3). If a snapshot has replaced some of these entries, the leader first tries sending
+// only the entries after the snapshot, because sending a snapshot is expensive.
 void RaftLog::send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
                            std::int64_t round) {
     const Index next = s.memory.progress[to - 1].next_index;
@@ -181,8 +186,8 @@ bool RaftLog::fits_one_message(const State& s, const Context& ctx, NodeId to) {
 void RaftLog::broadcast(const State& s, const Context& ctx, const RoundHeartbeat& m,
                         Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { send_entries(s, ctx, node, effects, m.round); });
-    // AppendEntries always waits for the disk, so a heartbeat that must not wait is sent
-    // separately.
+    // AppendEntries is never sent while a disk write is in progress. If heartbeats must not wait
+    // for the disk, a separate Heartbeat is therefore sent too.
     if (!ctx.options.extensions.heartbeats_wait_for_disk) {
         followers(s, ctx).for_each([&](NodeId node) { effects.send(node, Heartbeat{m.term}); });
     }
@@ -194,7 +199,8 @@ void RaftLog::broadcast(const State& s, const Context& ctx, const Heartbeat& m, 
 
 // --- Rules for leaders: replies and commits ------------------------------------------------------
 
-// If AppendEntries succeeded, the leader updates the follower's nextIndex and matchIndex (5.3).
+// If AppendEntries succeeded, the leader updates the follower's nextIndex and matchIndex (Raft
+// paper, section 5.3).
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m,
                  Effects& effects) {
     const bool is_current = m.term == s.disk.current_term || Bug::stale_append_reply_counted(ctx);
@@ -225,7 +231,7 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
 }
 
 // If AppendEntries failed because the logs differ, the leader lowers the follower's nextIndex and
-// retries (5.3).
+// retries (Raft paper, section 5.3).
 void RaftLog::on_rejection(State& s, const Context& ctx, NodeId from, Index hint,
                            Effects& effects) {
     if (Bug::rejected_heartbeat_ignored(s, ctx, from)) {
@@ -245,9 +251,9 @@ void RaftLog::on_rejection(State& s, const Context& ctx, NodeId from, Index hint
     }
 }
 
-// The leader commits the highest index that a quorum has stored, but only if the entry there is
-// from its own term. Entries of older terms are committed along with that one (5.3, 5.4.2, Figure
-// 8).
+// The leader commits the highest index that a quorum has stored, but only if the entry at that
+// index is from the leader's own term. Entries of older terms are committed along with that entry
+// (Raft paper, sections 5.3 and 5.4.2, and Figure 8).
 void RaftLog::advance_commit_index(State& s, const Context& ctx, Effects& effects) {
     Index best = s.memory.commit_index;
     for (const Progress& each : s.memory.progress) {
@@ -287,8 +293,8 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
 // --- Clients (section 8) -------------------------------------------------------------------------
 
 // Answers the clients whose values are at indexes up to `last`. The leader needs no list of waiting
-// clients, because there is one for each uncommitted value of its own term. The answers are notes
-// in the trace, which python/electionlab/traces/client_history.py collects.
+// clients, because each uncommitted value of its own term has exactly one waiting client. The
+// answers are notes in the trace, which python/electionlab/traces/client_history.py collects.
 void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
                              Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
@@ -300,7 +306,7 @@ void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t
 }
 
 // A leader may serve reads only after it has committed an entry of its own term, because only then
-// does it know all committed entries (8).
+// does it know all committed entries (Raft paper, section 8).
 bool RaftLog::may_read(const State& s, const Context& ctx) {
     return has_committed_in_term(s) || Bug::read_before_noop(ctx);
 }
@@ -323,7 +329,8 @@ void RaftLog::on_deposed(State& s, Effects& effects) {
 
 // --- Snapshots (section 7, Figure 13) ------------------------------------------------------------
 
-// A node replaces its applied entries with a snapshot, which includes their last configuration (7).
+// A node replaces its applied entries with a snapshot. The snapshot includes the last configuration
+// among those entries (Raft paper, section 7).
 void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& effects) {
     const Index applied = std::min(s.memory.commit_index, s.disk.log.last_index());
     if (applied <= s.disk.snapshot_index) {
@@ -345,7 +352,8 @@ void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& eff
                  applied);
 }
 
-// The leader sends its snapshot if a follower needs an entry that the snapshot has replaced (7).
+// The leader sends its snapshot if a follower needs an entry that the snapshot has replaced (Raft
+// paper, section 7).
 void RaftLog::send_snapshot(const State& s, NodeId to, Index needed, Effects& effects) {
     const Index covered = s.disk.snapshot_index;
     effects.note(
@@ -356,8 +364,9 @@ void RaftLog::send_snapshot(const State& s, NodeId to, Index needed, Effects& ef
                                      membership_at(s, covered)});
 }
 
-// InstallSnapshot RPC (Figure 13): a follower keeps its log if the log already has the snapshot's
-// last entry. Otherwise it discards the whole log and installs the snapshot.
+// A follower that receives a snapshot keeps its log if the log already has the snapshot's last
+// entry. Otherwise the follower discards its whole log and installs the snapshot (Raft paper,
+// Figure 13).
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const InstallSnapshot& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects) || m.applied.empty()) {

@@ -1,5 +1,5 @@
-// Rules that real systems have added to Raft's election. The hooks in extension_rules.h call them.
-// docs/protocols/raft_extensions.md names the source of each rule.
+// Rules that real systems have added to Raft's election. The hooks in extension_rules.h call these
+// rules, and docs/protocols/raft_extensions.md names the source of each one.
 #pragma once
 
 #include <algorithm>
@@ -20,8 +20,8 @@ struct RaftVendorRules : RaftMessages {
 
     // --- Backoff: the election timeout grows after each failed election --------------------------
 
-    // Counts an election timeout. The count stops once the backoff has reached its limit, so that
-    // the number of states stays finite.
+    // Counts an election timeout. The count stops growing once the backoff has reached its limit,
+    // so that the model checker sees only finitely many states.
     EL_COLD static void count_timeout(State& s, const Context& ctx) {
         if (timer_with_backoff(s, ctx).max < ctx.options.extensions.backoff_limit) {
             ++s.memory.extensions.timeouts;
@@ -41,8 +41,9 @@ struct RaftVendorRules : RaftMessages {
 
     // --- Priority takeover: the leader hands over to a node with a higher priority ---------------
 
-    // The leader calls this when the follower has just replied, so the follower is alive. Its log
-    // must also have caught up, or it could not win the election.
+    // Transfers the leadership to a follower with a higher priority. The follower has just replied,
+    // so it is known to be alive. Its log must also have caught up, because it could not win the
+    // election otherwise.
     static void transfer_to_higher_priority(State& s, const Context& ctx, NodeId follower,
                                             Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
@@ -77,8 +78,8 @@ struct RaftVendorRules : RaftMessages {
         start_detector(ctx, effects);
     }
 
-    // When the failure detector reports a live process, the node treats that process as a working
-    // leader or follower, although it may be neither.
+    // When the failure detector reports that a process is alive, the node assumes that the process
+    // also works as its leader or follower. That assumption may be wrong.
     static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
         if (from == s.memory.leader) {
             effects.note(

@@ -1,10 +1,11 @@
 // A replicated log as a value that is cheap to copy and to compare.
 //
-// The engine copies a node's disk at every write and compares logs at every event, so neither may
-// take time in proportion to the log. Entries therefore form an immutable list, newest first, which
-// copies share. Each link holds a 64-bit digest of all entries up to it, and logs are compared by
-// these digests. Each link also has a shortcut to an earlier one. The shortcuts span 1, 3, 7, 15,
-// ... entries, so any index is reached in O(log n) steps.
+// The engine copies a node's disk at every write and compares logs at every event, so neither
+// operation may take time in proportion to the log's length. The entries therefore form an
+// immutable linked list, newest first, and copies of a log share its links. Each link holds a
+// 64-bit digest of all entries up to that link, and logs are compared by these digests. Each link
+// also has a shortcut to an earlier link. The shortcuts span 1, 3, 7, 15, ... entries, so any index
+// is reached in O(log n) steps.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +20,8 @@
 
 namespace electionlab {
 
-/// A log whose indexes start at 1. It can be a field of a state or a message, and is shown there as
-/// a list.
+/// A log whose indexes start at 1. A log can be a field of a node's state or of a message, where it
+/// is displayed as a list.
 template <class Entry>
 class Log {
  public:
@@ -61,7 +62,8 @@ class Log {
     }
     /// Keeps the first `count` entries.
     void truncate(std::int64_t count) { *this = prefix(count); }
-    /// Calls change(entry) on every entry. The checker uses this to rename nodes and shift terms.
+    /// Calls change(entry) on every entry. The model checker uses this to permute node ids and to
+    /// renumber terms.
     template <class Change>
     void rewrite(const Change& change) {
         for (Entry& entry : std::exchange(*this, {}).after(0)) {
@@ -120,7 +122,8 @@ class Log {
                 const Link* next = previous->shortcut;
                 if (next != nullptr && next->shortcut != nullptr &&
                     previous->index - next->index == next->index - next->shortcut->index) {
-                    // The new shortcut covers two equal spans and this entry.
+                    // The previous link's shortcut and the shortcut after it are equally long, so
+                    // the new link's shortcut jumps over both.
                     shortcut = next->shortcut;
                 }
             }

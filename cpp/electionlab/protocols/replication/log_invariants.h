@@ -1,6 +1,6 @@
-// The invariants of a replicated log, shared by every protocol that has one. Four are from Figure 3
-// of the Raft paper. The fifth in that figure, election safety, is checked in
-// node/election_safety.h. docs/protocols/logs.md explains them all.
+// The invariants of a replicated log, shared by every protocol that has such a log. Four of them
+// are from Figure 3 of the Raft paper. The fifth property in that figure, election safety, is
+// checked in node/election_safety.h. docs/protocols/logs.md explains them all.
 //
 // A protocol P provides:
 //
@@ -34,12 +34,12 @@ struct LogView {
     std::int64_t compacted = 0;  ///< The last index that the node's snapshot covers.
 };
 
-/// Ghost state, which records facts about a node's past that only the invariants read. They survive
-/// a crash and the loss of the node's disk.
+/// Ghost state, which records facts about a node's past that only the invariants read. These facts
+/// survive a crash and the loss of the node's disk.
 ///
-/// Every field here adds states to the checker's search, so the record is kept small. It holds only
-/// the commits of leaders, because every commit starts at a leader. The two flags are never set in
-/// a correct run.
+/// Every field here adds states to the model checker's search, so the record is kept small. It
+/// holds only the entries that the node committed as a leader, because every commit starts at a
+/// leader. The flags `overwrote` and `dropped` are never set in a correct run.
 template <class Entry, class Term = Epoch>
 struct GhostState {
     Log<Entry> committed;    ///< The longest prefix that the node has committed as a leader.
@@ -62,13 +62,14 @@ class LogInvariants {
 
     // --- Called by the engine (node/protocol_of.h) ---
 
-    /// Runs a handler and records what it did to the log.
+    /// Runs a protocol's handler, and records in the ghost state which log entries the handler
+    /// committed, removed or changed.
     template <class Context, class Handler>
     static void watch(State<P>& s, const Context& ctx, const Handler& handler) {
         const auto before = P::log(s);
         const auto entries = before.entries;
         const bool led = !entries.empty() && P::view(s, ctx).leads();
-        // The handler may reset the node's whole memory.
+        // Move the ghost state aside, because the handler may reset the node's whole memory.
         auto ghost = std::move(s.memory.ghost);
         handler();
         const auto now = P::log(s);
@@ -77,9 +78,9 @@ class LogInvariants {
         ghost.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
         ghost.dropped |= !now.entries.starts_with(entries, before.committed);
-        // `same_term` covers a leader that commits and steps down in one event. A commit that
-        // contradicts the recorded prefix does not replace it, so that an invariant reports the
-        // contradiction.
+        // Record the entries that the node has committed as a leader. `same_term` includes a leader
+        // that commits and steps down in the same event. If the new commit contradicts the recorded
+        // entries, the old record is kept, so that an invariant reports the contradiction.
         if ((leads || same_term) && now.committed > ghost.committed.last_index() &&
             now.entries.starts_with(ghost.committed)) {
             ghost.committed = now.entries.prefix(now.committed);
@@ -93,9 +94,10 @@ class LogInvariants {
         auto ghost = std::move(s.memory.ghost);
         s.memory = {};
         if (was_writing) {
-            // A leader that is a quorum by itself commits before its write is complete. No other
-            // node has heard of that commit, because messages wait for the write. So the commit is
-            // removed from the record if the crash loses its entries.
+            // A leader that is a quorum by itself commits an entry before its disk write is
+            // complete. No other node has heard of that commit, because messages wait for the
+            // write. If the crash loses the entry, the commit is therefore removed from the ghost
+            // state.
             auto& committed = ghost.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
@@ -206,8 +208,9 @@ class LogInvariants {
         if constexpr (requires { P::logs_match(a, b); }) {
             return P::logs_match(a, b);
         } else {
-            // Finds the last index with equal terms. Terms never decrease along a log, so the
-            // search can skip all entries of one log that are newer than the other's.
+            // Search backwards for an index at which the terms are equal although the logs differ
+            // up to it. Terms never decrease along a log, so the search can skip all entries whose
+            // term is newer than the other log's term at the current index.
             const auto first = P::log(a), second = P::log(b);
             std::int64_t index = std::min(first.entries.last_index(), second.entries.last_index());
             while (!first.entries.starts_with(second.entries, index)) {
@@ -223,9 +226,10 @@ class LogInvariants {
         }
     }
 
-    /// Calls holds(entries, count, term) for the prefix that the node now regards as committed, and
-    /// for the prefix that it once committed as a leader. Returns whether both calls return true.
-    /// Each prefix was committed in `term` or earlier.
+    /// Returns whether holds(entries, count, term) is true for both of the node's committed
+    /// prefixes. One is the prefix that the node now regards as committed, and the other is the
+    /// prefix that it once committed as a leader. In each call, the first `count` entries were
+    /// committed in `term` or earlier.
     static bool all_commits(const State<P>& s, const auto& holds) {
         const auto log = P::log(s);
         const auto& ghost = s.memory.ghost;
