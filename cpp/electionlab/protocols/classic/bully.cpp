@@ -188,7 +188,9 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effe
                 from);
             effects.send(from, Coordinator{});
         }
-        return;  // only a leader corrects a lower node; the others rely on their timeouts
+        // Only a leader corrects a lower node that claims to lead. Any other node ignores the
+        // heartbeat.
+        return;
     }
     if (keeps_current_leader(s, ctx, from)) {
         return;
@@ -221,8 +223,9 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& 
     }
 }
 
-// With `minimum_nodes`, a follower refuses a second leader. Otherwise it could count towards two
-// quorums at once.
+// Returns whether the node refuses to follow `from` because it already follows another leader. This
+// applies only with `minimum_nodes`, where a follower must not count towards the quorums of two
+// leaders at once.
 bool Bully::keeps_current_leader(const State& s, const Context& ctx, NodeId from) {
     const NodeId leader = s.memory.leader;
     return ctx.options.minimum_nodes > 1 && s.memory.phase == Phase::idle && leader != no_node &&

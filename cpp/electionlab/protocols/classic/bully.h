@@ -20,8 +20,10 @@
 // Assumptions: Every message arrives within a known time, nodes crash but never pause, and there
 //              are no partitions. Otherwise two nodes may lead at once, because no majority is
 //              required.
-// Cost:        Best n-2 COORDINATOR messages (the next highest detects), worst O(n^2): with the top
-//              node dead and m nodes above the detector, m(m+1)/2 ELECTION, m(m-1)/2 OK.
+// Cost:        In the best case, the second highest node detects the crash and sends n-2
+//              COORDINATOR messages. The worst case is O(n^2). If the highest node is dead and m
+//              nodes are above the one that detects this, the election takes m(m+1)/2 ELECTION and
+//              m(m-1)/2 OK messages.
 // Weaknesses:  No epoch, hence no fencing token; split brain in a partition.
 // Scenarios:   tests/scenarios/bully/
 #pragma once
@@ -34,7 +36,7 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class BullyMutation : std::uint8_t {
     asks_lower_nodes,   ///< bug: sends ELECTION to lower nodes, and an OK makes it leader
     no_second_timeout,  ///< bug: waits forever for COORDINATOR after an OK
@@ -112,10 +114,12 @@ struct Bully {
     enum class Phase : std::uint8_t { idle, awaits_answer, awaits_coordinator, awaits_followers };
     struct Memory {
         NodeId leader = no_node;
-        Phase phase = Phase::idle;  ///< the phase of this node's own election
-        /// The leader whose silence started this node's election. If that leader reappears, the
-        /// value is kept until its next heartbeat, so that late ELECTION messages about it start no
-        /// new election.
+        /// The phase of the election that this node has started, or `idle` if it is not running
+        /// one.
+        Phase phase = Phase::idle;
+        /// The leader whose silence started this node's election. If that leader reappears, this
+        /// field keeps its id until its next heartbeat, so that late ELECTION messages about that
+        /// leader start no new election.
         NodeId missed = no_node;
         /// With `minimum_nodes`, the nodes that have sent Join since the last heartbeat, in
         /// ascending order.

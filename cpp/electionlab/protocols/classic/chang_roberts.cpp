@@ -85,7 +85,8 @@ void ChangRoberts::on(State& s, const Context& ctx, const Elected& m, Effects& e
 
 void ChangRoberts::send_own_id(State& s, const Context& ctx, Effects& effects) {
     s.memory.takes_part = true;
-    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
+    // In a ring of one node, that node wins immediately.
+    if (s.memory.successor == ctx.self) {
         s.memory.leader = ctx.self;
         return;
     }

@@ -15,9 +15,10 @@
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Messages may have any delay and order. If a crash or a lost message
 //              destroys the greatest id, nobody is elected.
-// Cost:        If all n >= 2 nodes start: at most n(n+1)/2 ELECTION (ids descend clockwise), at
-//              least 2n-1 (they ascend), and n H_n = n (1 + 1/2 + ... + 1/n) on average over all
-//              orders. If one node starts, d hops before the greatest: d + n. ELECTED adds n.
+// Cost:        If all n >= 2 nodes start, the election takes at most n(n+1)/2 ELECTION messages (if
+//              the ids descend clockwise) and at least 2n-1 (if they ascend). The average over all
+//              orders is n H_n = n (1 + 1/2 + ... + 1/n). If only one node starts, and it is d hops
+//              before the greatest id, the election takes d + n. ELECTED adds n messages.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/chang_roberts/
 #pragma once
@@ -51,7 +52,7 @@ struct ChangRoberts {
     };
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
-        bool takes_part = false;     ///< the node has sent its own id or forwarded a greater one
+        bool takes_part = false;  ///< whether the node has sent its id or forwarded a greater one
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, takes_part, leader)
     };

@@ -120,7 +120,8 @@ std::vector<NodeId> FloodMaxOptions::neighbours(NodeId node, NodeId members) con
                 return low == 0;
             case Topology::complete:
                 return true;
-            default:  // a line is a grid of one row
+            default:
+                // This case covers both the grid and the line, because a line is a grid of one row.
                 return high - low == columns_used || (high - low == 1 && high % columns_used != 0);
         }
     };
@@ -149,7 +150,8 @@ NodeId FloodMaxOptions::rounds(NodeId members) const {
             return members == 2 ? 1 : 2;
         case Topology::complete:
             return 1;
-        case Topology::grid: {  // the diameter is the distance between opposite corners
+        case Topology::grid: {
+            // A grid's diameter is the distance between its opposite corners.
             const NodeId width = std::min(grid_columns(*this, members), members);
             return width - 1 + (members - 1) / width;
         }
@@ -270,7 +272,8 @@ void FloodMax::end_round(State& s, const Context& ctx, Effects& effects) {
     s.memory.greatest = std::max(s.memory.greatest, s.memory.now.greatest);
     s.memory.now = std::exchange(s.memory.next, Inbox{});
     next_round(s, ctx, learned, effects);
-    // All messages of the next round may have arrived already.
+    // All messages of the next round may have arrived already, so check whether that round can end
+    // too.
     if (counts && s.memory.leader == no_node) {
         end_round(s, ctx, effects);
     }

@@ -87,7 +87,8 @@ struct FloodMaxOptions {
     /// graph's true diameter.
     [[nodiscard]] NodeId rounds(NodeId members) const;
 
-    NodeId true_diameter = 0;  ///< cached by `prepare`
+    /// The graph's diameter as computed by `prepare`, or 0 before that call.
+    NodeId true_diameter = 0;
 };
 
 struct FloodMax {
@@ -117,8 +118,9 @@ struct FloodMax {
         std::int64_t rounds = 0;    ///< the total number of rounds
         std::int64_t round = 0;     ///< the current round, counted from 1
         NodeId greatest = no_node;  ///< the greatest id known at the start of this round
-        Inbox now;                  ///< the messages of the current round
-        Inbox next;                 ///< the messages of neighbours that are already one round ahead
+        Inbox now;                  ///< A summary of the messages received for the current round.
+        /// A summary of the messages from neighbours that are already in the next round.
+        Inbox next;
         NodeId leader = no_node;
         EL_FIELDS(Memory, neighbours, rounds, round, greatest, now, next, leader)
     };

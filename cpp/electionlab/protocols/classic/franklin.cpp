@@ -86,15 +86,17 @@ void Franklin::find_neighbours(State& s, const Context& ctx) {
 void Franklin::next_round(State& s, const Context& ctx, Effects& effects) {
     s.memory.part = RingPart::active;
     ++s.memory.round;
-    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
+    // In a ring of one node, that node wins immediately.
+    if (s.memory.successor == ctx.self) {
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self, true});
     effects.send(s.memory.predecessor, Election{ctx.self, false});
 }
 
-// Compares the node's id with the oldest queued id from each side, once both have arrived. One
-// comparison per message is enough, because it leaves at least one of the two queues empty.
+// Compares the node's id with the oldest queued id from each side, if both sides have sent one. One
+// comparison per received message is enough, because at least one of the two queues is empty after
+// the comparison.
 void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     IdList& before = s.memory.from_predecessor;
     IdList& after = s.memory.from_successor;
@@ -117,8 +119,9 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     next_round(s, ctx, effects);
 }
 
-// Makes the node passive. The ids queued behind the two that it compared are meant for the next
-// active node, so it forwards them.
+// Makes the node passive, so that from now on it only forwards messages. The first id in each queue
+// has just been compared. Any later ids in the queues are meant for the next active node, so this
+// node forwards them.
 void Franklin::become_passive(State& s, Effects& effects) {
     s.memory.part = RingPart::passive;
     for (const NodeId id : s.memory.from_predecessor.ids().subspan(1)) {

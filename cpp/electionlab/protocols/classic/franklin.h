@@ -16,9 +16,9 @@
 //              arrives. Links may have any delay but deliver in order (link option `fifo`). If
 //              messages are reordered, a node may compare its id with one from another round. The
 //              greatest id still wins, but the order of ids no longer determines the rounds.
-// Cost:        n >= 2 nodes: exactly 2n ELECTION messages a round, of at most floor(lg n) + 1
-//              rounds (fewer than half of the active nodes can be local maxima); n ELECTED more:
-//              at most 2n floor(lg n) + 3n in all.
+// Cost:        For n >= 2 nodes, each round takes exactly 2n ELECTION messages. There are at most
+//              floor(lg n) + 1 rounds, because at most half of the active nodes can be local
+//              maxima. ELECTED adds n messages, so the total is at most 2n floor(lg n) + 3n.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/franklin/
 #pragma once
@@ -37,11 +37,11 @@ struct Franklin {
     using Options = TwoWayRingOptions;
 
     // --- messages ---
-    /// The id of an active node, sent to the next active one.
+    /// Carries the id of an active node (one that may still win) to the next active node.
     struct Election {
         NodeId id = no_node;
-        /// The direction of travel. The sender does not reveal it in a ring of two, where both
-        /// neighbours are the same node.
+        /// The direction in which the message travels. The receiver cannot infer the direction from
+        /// the sender, because in a ring of two nodes both neighbours are the same node.
         bool clockwise = false;
         EL_FIELDS(Election, id, clockwise)
     };
@@ -60,8 +60,9 @@ struct Franklin {
         NodeId successor = no_node;    ///< the next node clockwise
         NodeId predecessor = no_node;  ///< the next node counterclockwise
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;   ///< the current round, counted from 1
-        IdList from_predecessor;  ///< received ids that are not yet compared, oldest first
+        std::int64_t round = 0;  ///< the current round, counted from 1
+        /// The ids that came from the predecessor and have not been compared yet, oldest first.
+        IdList from_predecessor;
         IdList from_successor;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, round, from_predecessor, from_successor,

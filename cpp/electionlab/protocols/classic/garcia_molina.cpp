@@ -139,13 +139,14 @@ void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
     election(s, ctx, effects);
 }
 
-// Procedure Check. The coordinator periodically asks every other node whether it is in state
-// Normal.
+// Implements the paper's procedure Check, in which the coordinator periodically asks every other
+// node whether it is in state Normal.
 void GarciaMolina::check(State& s, const Context& ctx, Effects& effects) {
     start_loop(s, ctx, Loop::check, effects);
 }
 
-// Procedure Timeout. It runs when a node has had no call from its coordinator for too long.
+// Implements the paper's procedure Timeout, which runs when a node has had no call from its
+// coordinator for too long.
 void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status == Status::election) {
         effects.note(
@@ -204,7 +205,8 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
             break;
         case Loop::announce:
         case Loop::ready: {
-            NodeId next = no_node;  // the nodes in `up` are called in descending order
+            // Find the next lower node in `up`, because these nodes are called in descending order.
+            NodeId next = no_node;
             for (const NodeId node : s.memory.up) {
                 if ((to == no_node || node < to) && node > next) {
                     next = node;
@@ -248,7 +250,8 @@ void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effe
             stop_loop(s, effects);
             return set_idle_timer(s, ctx, effects);
         case Loop::probe:
-            // A lower coordinator cannot have won an election, so it was the initial leader.
+            // A coordinator with a lower id cannot have won an election against this node, so it
+            // was configured as the initial leader. This node therefore starts an election.
             if (s.memory.coordinator < ctx.self) {
                 effects.note(
                     "[challenges_coordinator] is higher than coordinator {coordinator:node}, which "
@@ -286,7 +289,8 @@ void GarciaMolina::on_call_timeout(State& s, const Context& ctx, Effects& effect
                 s.memory.callee);
             return election(s, ctx, effects);
         default:
-            return call_next(s, ctx, effects);  // the callee counts as down and is skipped
+            // The called node has not answered, so it counts as down and the loop skips it.
+            return call_next(s, ctx, effects);
     }
 }
 
@@ -336,7 +340,8 @@ void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& e
     }
 }
 
-// Returns whether `same` holds between all members whose status is `status` or a later one.
+// Returns whether all members that have reached at least `status` agree with each other. The
+// function `same` decides whether two members agree.
 template <class Same>
 static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status status,
                   const Same& same) {
@@ -345,15 +350,17 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
         for (NodeId other = 1; m.status >= status && other <= nodes.members(); ++other) {
             const GarciaMolina::Memory& first = nodes.state(other).memory;
             if (other != node && first.status >= status) {
-                return same(m, first);  // equality is transitive, so one comparison is enough
+                // Equality is transitive, so one comparison per node is enough.
+                return same(m, first);
             }
         }
         return true;
     });
 }
 
-// Assertion 1 of the paper says that all nodes agree on the coordinator and the task. It holds only
-// under the paper's assumptions.
+// These properties check Assertion 1 of Garcia-Molina's paper, which says that all nodes agree on
+// the coordinator and the task. The assertion holds only under the paper's assumptions, such as
+// bounded delays.
 std::vector<Property<GarciaMolina>> GarciaMolina::properties() {
     using Nodes = AllNodes<GarciaMolina>;
     return {

@@ -1,5 +1,5 @@
-// Garcia-Molina's Bully as he published it: halt all lower nodes, announce the coordinator, and
-// hand out the task. No node ever works for two coordinators at once.
+// The Bully algorithm as Garcia-Molina published it. The winner halts all lower nodes, announces
+// itself as coordinator, and hands out the task. No node ever works for two coordinators at once.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
 //              on Computers C-31(1), 1982, sections II and III and appendix I (the Bully Election
@@ -93,8 +93,9 @@ struct GarciaMolina {
         EL_FIELDS(Disk)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// The loop of remote calls that is in progress. `probe` belongs to the paper's procedure
-    /// Timeout, `check` to Check, and the four between them to Election.
+    /// The loop that the node is running. Each loop calls other nodes one at a time. `probe`
+    /// belongs to the paper's procedure Timeout, and `check` to its procedure Check. `ask`, `halt`,
+    /// `announce` and `ready` are the four steps of its procedure Election.
     enum class Loop : std::uint8_t { none, probe, ask, halt, announce, ready, check };
     struct Memory {
         Status status = Status::down;  ///< the node's state, S(i).s in the paper

@@ -122,7 +122,8 @@ void HirschbergSinclair::send_probes(State& s, const Context& ctx, std::int64_t 
     s.memory.part = RingPart::active;
     s.memory.reach = reach;
     s.memory.ok_before = s.memory.ok_after = false;
-    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
+    // In a ring of one node, that node wins immediately.
+    if (s.memory.successor == ctx.self) {
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self, 1, reach, true});

@@ -38,8 +38,8 @@ struct HirschbergSinclair {
         NodeId id = no_node;
         std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
         std::int64_t reach = 0;
-        /// The direction of travel. The sender does not reveal it in a ring of two, where both
-        /// neighbours are the same node.
+        /// The direction in which the probe travels. The receiver cannot infer the direction from
+        /// the sender, because in a ring of two nodes both neighbours are the same node.
         bool clockwise = false;
         EL_FIELDS(Election, id, hops, reach, clockwise)
     };
@@ -67,8 +67,8 @@ struct HirschbergSinclair {
         NodeId predecessor = no_node;  ///< the next node counterclockwise
         RingPart part = RingPart::asleep;
         std::int64_t reach = 0;  ///< how many hops the current probes travel: 1, 2, 4, ...
-        bool ok_before = false;  ///< the counterclockwise probe met no greater id
-        bool ok_after = false;   ///< the clockwise probe met no greater id
+        bool ok_before = false;  ///< whether the counterclockwise probe met no greater id
+        bool ok_after = false;   ///< whether the clockwise probe met no greater id
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, reach, ok_before, ok_after, leader)
     };

@@ -46,7 +46,8 @@ void IdRingOptions::validate(NodeId nodes) const {
 }
 
 void IdRingOptions::prepare(NodeId nodes) {
-    if (shuffle != 0) {  // the Fisher-Yates shuffle
+    if (shuffle != 0) {
+        // Put the ids in a random order with the Fisher-Yates shuffle.
         const RandomStream stream = random_stream(trial_key(static_cast<std::uint64_t>(shuffle), 0),
                                                   no_node, Purpose::scenario);
         tables.shuffled.resize(nodes);

@@ -49,7 +49,8 @@ struct IdRingOptions {
     /// Returns the index of `node` in `clockwise()`, which must not be empty.
     [[nodiscard]] std::size_t position(NodeId node) const;
 
-    /// The lookup tables that `prepare` builds. A table stays empty if the options do not need it.
+    /// The lookup tables that `prepare` builds. Each table stays empty unless the corresponding
+    /// option is set.
     struct Tables {
         std::vector<NodeId> shuffled{};  ///< the random order that `shuffle` selects
         std::vector<NodeId> position{};  ///< each node's index in `clockwise()`
@@ -89,8 +90,8 @@ enum class RingPart : std::uint8_t {
     won,
 };
 
-/// Returns the view of a node in a protocol without epochs. The node is a candidate until it knows
-/// the leader.
+/// Returns the role and the leader that a node reports in a protocol without epochs. The node
+/// counts as a candidate until it knows the leader.
 constexpr View ring_view(NodeId self, NodeId leader) {
     const Role role = leader == no_node ? Role::candidate
                       : leader == self  ? Role::leader
@@ -98,7 +99,8 @@ constexpr View ring_view(NodeId self, NodeId leader) {
     return {role, leader, 0};
 }
 
-/// The property that only the node with the greatest id wins, which implies at most one winner.
+/// Returns the property that only the node with the greatest id wins. This also implies that there
+/// is at most one winner.
 template <class P>
 Property<P> greatest_id_wins() {
     return {"greatest_id_wins", [](const AllNodes<P>& nodes) {

@@ -200,7 +200,8 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Answer& m, 
 
 // --- procedures that a node runs itself ---
 
-// Procedure Recovery. The node forms a new group that contains only itself.
+// Implements the paper's procedure Recovery, in which the node forms a new group that contains only
+// itself.
 void Invitation::recovery(State& s, const Context& ctx, Effects& effects) {
     stop_step(s, effects);
     new_group(s, ctx, effects);
@@ -217,8 +218,8 @@ void Invitation::new_group(State& s, const Context& ctx, Effects& effects) {
     s.memory.group = {s.disk.counter, ctx.self};
 }
 
-// Procedure Check. A coordinator periodically asks every other node whether it is a coordinator
-// too.
+// Implements the paper's procedure Check, in which a coordinator periodically asks every other node
+// whether it is a coordinator too.
 void Invitation::check(State& s, const Context& ctx, Effects& effects) {
     IdList others;
     for (NodeId node = 1; node <= ctx.members; ++node) {
@@ -234,8 +235,8 @@ void Invitation::check(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The highest coordinator merges the groups immediately. A lower one first waits for an invitation,
-// and waits longer the lower its id is.
+// If the check has found other coordinators, the highest coordinator merges the groups immediately.
+// A lower coordinator first waits for an invitation, and the lower its id, the longer it waits.
 void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.found.empty()) {
         stop_step(s, effects);
@@ -282,8 +283,10 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Procedure Timeout. It runs when a member has had no call from its coordinator for too long. A
-// node that accepted too late gets no Ready, although its coordinator may count it as a member.
+// Implements the paper's procedure Timeout, which runs when a member has had no call from its
+// coordinator for too long. A node that accepted an invitation too late never gets Ready. Its
+// coordinator may still count it as a member, so that node forms a new group instead of asking the
+// coordinator.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
         effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",
@@ -375,8 +378,9 @@ constexpr std::array<Invariant<Invitation>, 1> Invitation::invariants() {
               }}}};
 }
 
-// Assertion 3 of the paper says that a group has one coordinator and one task. The group number
-// contains the coordinator, so only the task needs a check.
+// This property checks Assertion 3 of Garcia-Molina's paper, which says that a group has one
+// coordinator and one task. The group number contains the coordinator, so only the task needs a
+// check.
 std::vector<Property<Invitation>> Invitation::properties() {
     return {{"one_task_per_group", [](const AllNodes<Invitation>& nodes) {
                  return nodes.every_member([&](NodeId a) {

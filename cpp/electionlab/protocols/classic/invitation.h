@@ -1,5 +1,5 @@
 // Garcia-Molina's Invitation algorithm: nodes form groups, each with one coordinator, and groups
-// that can reach each other merge. Made for networks that split.
+// that can reach each other merge. The algorithm is designed for networks that can be partitioned.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
 //              on Computers C-31(1), 1982, section IV and appendix II (the Invitation Election
@@ -86,14 +86,14 @@ struct Invitation {
         GroupNumber group;  ///< the caller's group, whose members treat this call as a heartbeat
         EL_FIELDS(AreYouCoordinator, call, group)
     };
-    /// "Do you coordinate this group, and am I in it?"
+    /// A member asks its coordinator: "Do you still coordinate this group, and am I in it?"
     struct AreYouThere {
         std::int64_t call = 0;
         GroupNumber group;
         EL_FIELDS(AreYouThere, call, group)
     };
-    /// An invitation to join a group. The group's coordinator sends it, and an invited coordinator
-    /// forwards it to its own members. It has no answer.
+    /// An invitation to join a group. The group's coordinator sends the invitation, and an invited
+    /// coordinator forwards it to its own members. Unlike the other calls, Invite gets no Answer.
     struct Invite {
         GroupNumber group;
         EL_FIELDS(Invite, group)
@@ -123,8 +123,9 @@ struct Invitation {
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
     /// The step that the node is waiting to complete. `check` and `probe` belong to the paper's
-    /// procedures Check and Timeout. `defer` is the wait before Merge, and `invite` and `ready` are
-    /// the two halves of Merge. In `accept`, an invited node waits for the answer to its Accept.
+    /// procedures Check and Timeout. In `defer`, a coordinator waits before it merges groups, and
+    /// `invite` and `ready` are the two halves of the merge. In `accept`, an invited node waits for
+    /// the answer to its Accept.
     enum class Step : std::uint8_t { none, check, defer, invite, ready, accept, probe };
     struct Memory {
         Status status = Status::down;  ///< the node's state, S(i).s in the paper
@@ -156,7 +157,8 @@ struct Invitation {
     static constexpr std::array<Invariant<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();
     /// Encodes a group number as one integer, whose last decimal digits are the coordinator's id.
-    /// With up to 9 nodes, 32 is group 3 of node 2.
+    /// For example, in a cluster of up to 9 nodes, the third group that node 2 creates is encoded
+    /// as 32.
     static Epoch epoch_of(const GroupNumber& group, NodeId members);
 
  private:

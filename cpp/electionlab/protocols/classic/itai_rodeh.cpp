@@ -157,7 +157,8 @@ void ItaiRodeh::next_round(State& s, const Context& ctx, Effects& effects) {
         uniform_integer(ctx.random.word(s.memory.drawn), 1, ctx.options.greatest_id(ctx.members));
     ++s.memory.drawn;
     effects.note("[draws_id] draws id {id} in round {round}", s.memory.id, s.memory.round);
-    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
+    // In a ring of one node, that node wins immediately.
+    if (s.memory.successor == ctx.self) {
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{s.memory.round, s.memory.id, 1, true});

@@ -75,15 +75,17 @@ struct ItaiRodeh {
     static constexpr bool draws = true;
 
     // --- messages ---
-    /// Carries a node's random id for one round, until a node with a greater id discards it.
+    /// Carries a node's random id for one election round around the ring, until a node with a
+    /// greater id discards the message.
     struct Election {
         std::int64_t round = 0;
         std::int64_t id = 0;
         std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
-        bool unique = false;    ///< no node on the way has drawn the same id
+        bool unique = false;    ///< whether no node visited so far has drawn the same id
         EL_FIELDS(Election, round, id, hops, unique)
     };
-    /// Announces that the winner is `hops` steps counterclockwise. It circles the ring once.
+    /// Announces the winner, which is `hops` steps counterclockwise from the receiver. The message
+    /// circles the ring once.
     struct Elected {
         std::int64_t hops = 0;
         EL_FIELDS(Elected, hops)

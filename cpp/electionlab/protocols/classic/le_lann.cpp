@@ -63,7 +63,8 @@ void LeLann::on_message(State& s, const Context& ctx, NodeId, const Message& mes
 
 void LeLann::send_own_id(State& s, const Context& ctx, Effects& effects) {
     s.memory.began = true;
-    if (s.memory.successor == ctx.self) {  // in a ring of one, the id returns immediately
+    // In a ring of one node, the id returns to its sender immediately.
+    if (s.memory.successor == ctx.self) {
         return collect(s, ctx, ctx.self, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self});

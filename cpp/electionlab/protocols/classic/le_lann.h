@@ -48,8 +48,10 @@ struct LeLann {
     };
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
-        bool began = false;          ///< the node has sent its own id
-        IdList collected;  ///< the ids received so far, including its own once that has returned
+        bool began = false;          ///< whether the node has sent its own id
+        /// The ids that the node has received so far. Its own id is included once it has travelled
+        /// around the ring.
+        IdList collected;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, began, collected, leader)
     };

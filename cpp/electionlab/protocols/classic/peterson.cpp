@@ -49,8 +49,9 @@ void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effe
         effects.note("[joins_with_id] joins the election and first sends its own id");
         begin(s, ctx, effects);
     }
-    // Only in Peterson's basic algorithm has an id won when it returns to its owner. In the other
-    // variants, a losing id may travel one active node past the holder of the greatest id.
+    // In Peterson's basic algorithm, an id that returns to its owner has won. This does not hold in
+    // the other variants, because there a losing id may travel one active node past the holder of
+    // the greatest id, and so may reach its owner.
     const bool returned_id_wins = ctx.options.variant == PetersonVariant::peterson;
     if (s.memory.leader == ctx.self) {
         effects.note("[leader_discards_id] is already the leader, so it discards id {id:node}",
@@ -97,7 +98,8 @@ void Peterson::on(State& s, const Context& ctx, const Elected& m, Effects& effec
 }
 
 void Peterson::begin(State& s, const Context& ctx, Effects& effects) {
-    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
+    // In a ring of one node, that node wins immediately.
+    if (s.memory.successor == ctx.self) {
         return announce(s, ctx, ctx.self, effects);
     }
     next_phase(s, ctx.self, effects);
@@ -116,7 +118,7 @@ void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects
 }
 
 // A phase's second message carries the id of the second nearest active node. In Peterson's variant,
-// it carries the greater id of the two nearest active nodes.
+// the message instead carries the greater id of the two nearest active nodes.
 void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     const NodeId neighbour = s.memory.neighbour_id;
     if (neighbour > s.memory.temporary_id && neighbour >= id) {

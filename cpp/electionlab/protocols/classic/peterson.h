@@ -1,5 +1,7 @@
-// Peterson's election, and Dolev, Klawe and Rodeh's: Franklin's idea on a unidirectional ring. An
-// active node adopts its active neighbour's id if that id is a local maximum.
+// The elections of Peterson and of Dolev, Klawe and Rodeh, which adapt Franklin's election to a
+// unidirectional ring. A node is active while it still competes. In each phase, an active node
+// adopts the id of its nearest active neighbour if that id is a local maximum, and otherwise drops
+// out.
 //
 // Source:      G. L. Peterson, "An O(n log n) Unidirectional Algorithm for the Circular Extrema
 //              Problem", ACM TOPLAS 4(4), 1982, pages 758-762; D. Dolev, M. Klawe and M. Rodeh, "An
@@ -44,14 +46,14 @@
 namespace electionlab {
 
 enum class PetersonVariant : std::uint8_t {
-    /// Peterson's algorithm. A phase's second message carries the greater of the sender's and its
-    /// neighbour's id. A node wins when its own id returns.
+    /// Peterson's algorithm. The second message of each phase carries the greater of two ids, the
+    /// sender's and its active neighbour's. A node wins when its own id returns.
     peterson,
     /// Peterson's improved algorithm. Each phase has one message, so a node compares its id with
     /// that of one neighbour only.
     peterson_improved,
-    /// Dolev, Klawe and Rodeh's algorithm. A phase's second message carries the neighbour's id. The
-    /// last active node announces the winner.
+    /// Dolev, Klawe and Rodeh's algorithm. The second message of each phase carries the id of the
+    /// sender's active neighbour. The last active node announces the winner.
     dolev_klawe_rodeh,
 };
 
@@ -73,7 +75,7 @@ struct Peterson {
     using Options = PetersonOptions;
 
     // --- messages ---
-    /// An id that is sent to the next active node.
+    /// Carries an id to the next active node, which is the next node that still competes.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)
@@ -94,8 +96,10 @@ struct Peterson {
         RingPart part = RingPart::asleep;
         std::int64_t phase = 0;         ///< the current phase, counted from 1
         NodeId temporary_id = no_node;  ///< the id that this node competes with, at first its own
-        NodeId neighbour_id = no_node;  ///< the id in this phase's first message, once received
-        bool announced = false;         ///< this node has started the announcement of the winner
+        /// The id of the nearest active node counterclockwise, or `no_node` until this phase's
+        /// first message has delivered that id.
+        NodeId neighbour_id = no_node;
+        bool announced = false;  ///< whether this node has started the announcement of the winner
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, part, phase, temporary_id, neighbour_id, announced, leader)
     };

@@ -137,7 +137,9 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, E
 void Ring::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effects) {
     std::erase_if(s.memory.outbox, [&](const auto& message) { return message.number == m.number; });
     if (s.memory.outbox.empty()) {
-        s.memory.target = no_node;  // the next message tries the immediate successor again
+        // Forget which nodes were skipped, so that the next message tries the immediate successor
+        // again.
+        s.memory.target = no_node;
         effects.cancel_timer(Timer::ack);
     } else {
         effects.set_timer(Timer::ack, TimerSpec::fixed(ctx.options.ack_timeout));
@@ -163,8 +165,8 @@ void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_wait(ctx.members)));
 }
 
-// The list has circled the ring, so its highest node becomes leader. If the list did not stop at
-// its initiator, the initiator has died and is not counted.
+// The list of live nodes has circled the ring, so the highest node on the list becomes leader. If
+// this node is not the list's initiator, the initiator must have died and is left out.
 void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects& effects) {
     NodeId leader = ctx.self;
     for (const NodeId node : visited) {
@@ -213,7 +215,8 @@ void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration timeout,
 
 // Sends a message to the successor, and keeps a copy until it is acknowledged.
 void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects) {
-    if (ctx.members == 1) {  // in a ring of one, the message returns immediately
+    // In a ring of one node, the message returns to its sender immediately.
+    if (ctx.members == 1) {
         if (leader == no_node) {
             announce(s, ctx, ids, effects);
         }
@@ -240,7 +243,8 @@ void Ring::skip_successor(State& s, const Context& ctx, Effects& effects) {
         }
         return;
     }
-    // Every other node has been skipped, so this node is alone and its lists are complete.
+    // Every other node has been skipped, so this node is alone. If an election is in progress, this
+    // node wins it.
     const std::vector<Unacknowledged> outbox = std::exchange(s.memory.outbox, {});
     s.memory.target = no_node;
     const bool holds_list = std::any_of(outbox.begin(), outbox.end(),

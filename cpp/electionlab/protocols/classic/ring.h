@@ -1,4 +1,5 @@
-// Ring election: a list travels once round the ring, and the highest node on it leads.
+// Ring election: a message travels once around the ring and collects a list of the live nodes. The
+// highest node on that list becomes leader.
 //
 // Source:      The list-collecting form of the textbooks (Tanenbaum and van Steen, Distributed
 //              Systems, "A Ring Algorithm"); after G. Le Lann, IFIP 1977, and E. Chang and R.
@@ -12,8 +13,8 @@
 //              nothing circulates forever. A node accepts a heartbeat from a node higher than its
 //              leader, so two concurrent elections end with one leader.
 // Assumptions: Bounded delay, crash faults; a slow node that is skipped may not be on the list.
-// Cost:        2 x live messages delivered for each initiator (the list makes them Theta(n^2) ids),
-//              and as many acknowledgements.
+// Cost:        For each initiator, every live node receives two messages and acknowledges both. The
+//              messages carry lists, so they contain Theta(n^2) ids in total.
 // Weaknesses:  No epoch, hence no fencing token; each part of a partition elects its own leader.
 // Scenarios:   tests/scenarios/ring/
 #pragma once
@@ -28,12 +29,13 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class RingMutation : std::uint8_t {
-    first_on_list_leads,   ///< bug: the list's initiator leads instead of its highest node
+    first_on_list_leads,   ///< bug: the initiator becomes leader instead of the highest node
     no_coordinator_round,  ///< bug: the result is not announced to the other nodes
-    dead_not_skipped,      ///< bug: a dead successor is not skipped, because no hop is checked
-    orphans_pass,          ///< bug: a list whose initiator died keeps circulating
+    /// Bug: a node expects no acknowledgement, so it never skips a dead successor.
+    dead_not_skipped,
+    orphans_pass,  ///< bug: an ELECTION whose initiator has died keeps circulating
 };
 
 struct RingOptions {
@@ -82,8 +84,8 @@ struct Ring {
     using Options = RingOptions;
 
     // --- messages ---
-    /// Collects the ids of the live nodes, starting with the initiator. The receiver acknowledges
-    /// it with the sender's sequence `number`.
+    /// Collects the ids of the live nodes, starting with the initiator. `number` is the sender's
+    /// sequence number, which the receiver returns in an Ack.
     struct Election {
         IdList visited;
         std::int64_t number = 0;
@@ -96,13 +98,13 @@ struct Ring {
         std::int64_t number = 0;
         EL_FIELDS(Coordinator, leader, told, number)
     };
-    /// Acknowledges the ELECTION or COORDINATOR with this sequence number, which shows that the
-    /// receiver is alive.
+    /// Acknowledges the ELECTION or COORDINATOR with this sequence number, and so shows that the
+    /// acknowledging node is alive.
     struct Ack {
         std::int64_t number = 0;
         EL_FIELDS(Ack, number)
     };
-    /// The leader sends this directly to every other node, rather than around the ring.
+    /// The leader sends its heartbeats directly to every other node, rather than around the ring.
     struct Heartbeat {
         EL_FIELDS(Heartbeat)
     };
@@ -123,12 +125,14 @@ struct Ring {
     };
     struct Memory {
         NodeId leader = no_node;
-        bool electing = false;  ///< the node takes part in an election that has not ended
-        /// While messages are unacknowledged, the nearest successor that has not been skipped.
+        bool electing = false;  ///< whether the node takes part in an unfinished election
+        /// The node to which the unacknowledged messages were last sent. This is the nearest
+        /// successor that has not been skipped.
         NodeId target = no_node;
-        /// The sequence number of the next message. It restarts at 1 after a crash, so an old
-        /// acknowledgement may be mistaken for that of a new message. If that message was lost, it
-        /// is not resent, but the round timeout starts a new election.
+        /// The sequence number of the next message. Numbers restart at 1 after a crash, so an old
+        /// acknowledgement may be mistaken for that of a new message. If the new message was lost,
+        /// the node then fails to resend it, but the round timeout recovers by starting a new
+        /// election.
         std::int64_t next_number = 1;
         std::vector<Unacknowledged> outbox;
         EL_FIELDS(Memory, leader, electing, target, next_number, outbox)

@@ -1,5 +1,5 @@
 // Ballots are the numbers by which Paxos orders proposals. No two nodes use the same ballot,
-// because each appends its own id to the round number.
+// because each node appends its own id to the round number.
 //
 // Source: L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 and 2.5
 //         (different proposers choose their numbers from disjoint sets).

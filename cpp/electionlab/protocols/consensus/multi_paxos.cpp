@@ -97,8 +97,8 @@ void MultiPaxos::on_message(State& s, const Context& ctx, NodeId from, const Mes
 
 // --- election: phase 1, once for all slots -------------------------------------------------------
 
-// The candidate promises its own ballot immediately and persists it, so that it cannot reuse the
-// ballot after a restart.
+// The candidate promises its own ballot immediately and persists that promise, so that it cannot
+// reuse the ballot after a restart.
 void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     s.disk.promised = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
@@ -111,7 +111,8 @@ void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects
     effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
     effects.broadcast(Prepare{s.disk.promised});
     if (has_quorum(m.promises.size(), ctx.members)) {
-        become_leader(s, ctx, effects);  // in a cluster of one, its own promise is a quorum
+        // In a cluster of one node, the candidate's own promise is already a quorum.
+        become_leader(s, ctx, effects);
     }
 }
 
@@ -125,7 +126,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m,
     }
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
-        effects.persist();  // the promise is on the disk before the answer is sent
+        // The promise must be on the disk before the answer is sent.
+        effects.persist();
         wait_for_a_leader(s, ctx, effects);
         effects.note("[promises_ballot] promises ballot {ballot} to node {proposer:node}",
                      m.ballot.round, from);
@@ -150,7 +152,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m,
 // must propose that value again.
 void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepted>& accepted) {
     Memory& m = s.memory;
-    m.promises.insert(from);  // a set, so a duplicated message counts once
+    // The promises are a set, so a duplicated message counts only once.
+    m.promises.insert(from);
     m.reported.resize(std::max(m.reported.size(), accepted.size()));
     for (std::size_t i = 0; i < accepted.size(); ++i) {
         if (accepted[i].ballot > m.reported[i].ballot) {
@@ -159,8 +162,8 @@ void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepte
     }
 }
 
-// A new leader proposes again the values that phase 1 found, and fills the gaps with no-ops
-// (section 3).
+// A new leader proposes again the values that phase 1 found, and fills the gaps with no-ops ("Paxos
+// Made Simple", section 3).
 void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     m.role = Role::leader;
@@ -303,7 +306,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& 
         accepted.begin(), accepted.end(), [&](const Accepted& a) { return a.ballot != m.ballot; });
     const std::int64_t held = first_missing - accepted.begin();
     s.memory.chosen = std::max(s.memory.chosen, std::min(held, m.chosen));
-    // The leader is still waiting for these slots, so the first replies may have been lost.
+    // The leader does not yet know that these slots are chosen. The earlier replies may have been
+    // lost, so send them again.
     for (std::int64_t slot = std::min(held, m.proposed); slot > 0 && slot > m.chosen; --slot) {
         effects.send(from, AcceptReply{m.ballot, slot});
     }
@@ -362,8 +366,9 @@ bool is_chosen(const AllNodes<MultiPaxos>& nodes, const Vote& vote) {
     return has_quorum(acceptors, nodes.members());
 }
 
-/// Whether two different values have ever been accepted in the slot. This is rare, and only then
-/// is it worth searching the histories, which grow with every election.
+/// Returns whether two different values have ever been accepted in the slot. This rare case is the
+/// only one that requires a search of the acceptors' histories, which is slow because they grow
+/// with every election.
 bool disputed(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     const MultiPaxos::Value* seen = nullptr;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -405,7 +410,8 @@ bool one_value_in(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
 /// Checks that no slot has two different chosen values. A value counts as chosen if a majority
 /// accepted it or a node believes it to be chosen.
 bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
-    // An event at a node that has accepted nothing cannot violate this property.
+    // Skip the check if the node that handled the event has accepted nothing, because such an event
+    // cannot violate this property.
     if (nodes.every_member([&](NodeId node) { return nodes.state(node).disk.accepted.empty(); })) {
         return true;
     }
@@ -417,8 +423,9 @@ bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
         const auto& entries = nodes.state(node).disk.entries;
         longest = entries.size() > longest->size() ? &entries : longest;
     }
-    // A slot can be disputed only if its value was replaced, or if it lies beyond the prefix on
-    // which all logs agree.
+    // Two different values can have been accepted in a slot only if some node replaced the slot's
+    // value, or if the slot lies beyond the prefix on which all logs agree. Only those slots are
+    // checked.
     std::vector<std::int64_t> replaced;
     std::int64_t agreed = INT64_MAX, last = 0;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -446,7 +453,8 @@ Epoch MultiPaxos::term_at(const State& s, std::int64_t slot) {
     return slot <= count(s.disk.accepted) ? s.disk.accepted[slot_index(slot)].ballot.epoch() : 0;
 }
 
-// Slots are independent, so equal ballots in a slot imply equal values in that slot only.
+// Checks that two logs have the same value in every slot in which they have the same ballot. Unlike
+// in Raft, such a match says nothing about earlier slots, because slots are independent.
 bool MultiPaxos::logs_match(const State& a, const State& b) {
     const auto &first = a.disk.entries, &second = b.disk.entries;
     for (std::int64_t slot = std::min(count(first), count(second));

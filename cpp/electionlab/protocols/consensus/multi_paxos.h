@@ -1,4 +1,4 @@
-// Multi-Paxos: a leader elected by phase 1 of Paxos, for all slots of a log at once.
+// Multi-Paxos: a node becomes leader by completing phase 1 of Paxos once for all slots of a log.
 //
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Practice:
 //              T. Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
@@ -15,8 +15,8 @@
 // Assumptions: Crash faults, a durable disk. Safety needs no timing at all; liveness needs more
 //              than half of all nodes up and connected, and a failure timeout well above four
 //              one-way delays.
-// Cost:        2(n-1) messages and n-1 heartbeats for a candidate that nobody overtakes; 2(n-1) for
-//              each value after that.
+// Cost:        An uncontested election takes 2(n-1) messages and n-1 heartbeats. Each value after
+//              that takes 2(n-1) messages.
 // Weaknesses:  A node that cannot hear the leader disturbs it with ever higher ballots.
 // Scenarios:   tests/scenarios/multi_paxos/
 #pragma once
@@ -76,8 +76,8 @@ struct MultiPaxos {
     using Nodes = NodeSet<max_ballot_nodes>;
     using Value = std::optional<std::int64_t>;  ///< a slot's value; empty for a no-op
 
-    /// The highest proposal that an acceptor has accepted in one slot. A ballot of round 0 means
-    /// that it has accepted none.
+    /// The highest proposal that an acceptor has accepted in one slot. If the ballot's round is 0,
+    /// the acceptor has accepted nothing in that slot.
     struct Accepted {
         Ballot ballot;
         Value value;
@@ -85,22 +85,26 @@ struct MultiPaxos {
     };
 
     // --- messages ---
-    struct Prepare {  ///< phase 1a, which covers all slots at once
+    /// Phase 1a: a candidate asks for a promise that covers all slots at once.
+    struct Prepare {
         Ballot ballot;
         EL_FIELDS(Prepare, ballot)
     };
-    struct Promise {  ///< phase 1b
+    /// Phase 1b: an acceptor promises to accept no lower ballot, and reports what it has accepted.
+    struct Promise {
         Ballot ballot;
         std::vector<Accepted> accepted;  ///< the acceptor's whole log, starting with slot 1
         EL_FIELDS(Promise, ballot, accepted)
     };
-    struct Accept {  ///< phase 2a
+    /// Phase 2a: the leader asks the acceptors to accept a value in one slot.
+    struct Accept {
         Ballot ballot;
         std::int64_t slot = 0;
         Value value;
         EL_FIELDS(Accept, ballot, slot, value)
     };
-    struct AcceptReply {  ///< phase 2b
+    /// Phase 2b: an acceptor confirms that it has accepted the value in this slot.
+    struct AcceptReply {
         Ballot ballot;
         std::int64_t slot = 0;
         EL_FIELDS(AcceptReply, ballot, slot)
@@ -108,11 +112,12 @@ struct MultiPaxos {
     struct Heartbeat {
         Ballot ballot;
         std::int64_t proposed = 0;  ///< how many slots the leader has proposed in its ballot
-        std::int64_t chosen = 0;    ///< how many slots, from slot 1, the leader knows to be chosen
+        /// The leader knows that all slots from 1 up to this one are chosen.
+        std::int64_t chosen = 0;
         EL_FIELDS(Heartbeat, ballot, proposed, chosen)
     };
-    /// A follower's request to resend slots. It has accepted only the first `held` slots in this
-    /// ballot.
+    /// A follower asks the leader to resend slots, because the follower has accepted only the first
+    /// `held` slots in this ballot.
     struct Missing {
         Ballot ballot;
         std::int64_t held = 0;
@@ -141,35 +146,39 @@ struct MultiPaxos {
         Value value;
         EL_FIELDS(Vote, slot, ballot, value)
     };
-    /// A slot without its ballot. Proposing the same value again does not change this entry.
+    /// The content of one slot, without the ballot. The entry therefore stays the same when a new
+    /// leader proposes the same value again.
     struct Entry {
-        bool hole = false;  ///< nothing has been accepted in this slot yet
+        bool hole = false;  ///< whether nothing has been accepted in this slot yet
         Value value;
         [[nodiscard]] std::string label() const {
             return hole ? "" : value ? std::to_string(*value) : "no-op";
         }
         EL_FIELDS(Entry, hole, value)
     };
-    /// The acceptor's state, which it persists before it sends an answer.
+    /// The acceptor's durable state. The acceptor writes it to disk before it sends an answer.
     struct Disk {
         Ballot promised;
         /// The accepted proposal of each slot, starting with slot 1.
         std::vector<Accepted> accepted;
         // Only the safety checks read the remaining fields.
         std::vector<Vote> history;          ///< every proposal ever accepted, ordered by slot
-        std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, in order
-        Log<Entry> entries;                 ///< `accepted` without the ballots
+        std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, ascending
+        /// A copy of `accepted` without the ballots, in the form that the log invariants read.
+        Log<Entry> entries;
         EL_FIELDS(Disk, promised, accepted, history, changed, entries)
     };
     struct Memory {
         Role role = Role::follower;
         NodeId leader = no_node;
-        std::int64_t chosen = 0;      ///< how many slots, from slot 1, are known to be chosen
+        /// The node knows that all slots from 1 up to this one are chosen.
+        std::int64_t chosen = 0;
         std::int64_t round_seen = 0;  ///< the highest round that any Nack has reported
-        Nodes promises;               ///< as candidate, the nodes that have promised its ballot
-        /// As candidate, the highest proposal for each slot that the promises have reported.
+        Nodes promises;  ///< At a candidate, the nodes that have promised the candidate's ballot.
+        /// At a candidate, the highest proposal for each slot that the promises have reported.
         std::vector<Accepted> reported;
-        /// As leader, the nodes that have accepted each slot in its ballot.
+        /// At the leader, one set per slot with the nodes that have accepted that slot in the
+        /// leader's ballot.
         std::vector<Nodes> acceptors;
         GhostState<Entry, Ballot> ghost;
         EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, ghost)
@@ -192,7 +201,8 @@ struct MultiPaxos {
         return {s.memory.role, s.memory.leader, s.disk.promised.epoch()};
     }
     static About about();
-    /// Tells the checker which fields are epochs. A ballot's round is one, but its node is not.
+    /// Tells the model checker which fields hold epoch numbers, which it may renumber. A ballot's
+    /// `round` is an epoch number, but a ballot's `node` is not.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }

@@ -26,8 +26,8 @@ void PaxosOptions::validate(NodeId nodes) const {
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
     }
-    // Two quorums of the same phase need not intersect. A prepare quorum must only intersect every
-    // accept quorum.
+    // Each quorum is validated with `unsafe` set, because two quorums of the same phase need not
+    // intersect. The only requirement is that every prepare quorum intersects every accept quorum.
     for (const auto& [quorum, name] : {std::pair{&prepare_quorum, "prepare_quorum"},
                                        std::pair{&accept_quorum, "accept_quorum"}}) {
         Quorum alone = *quorum;
@@ -59,8 +59,8 @@ About Paxos::about() {
             .epoch_word = "ballot"};
 }
 
-// With an initial leader, every node starts out knowing that the leader's value was chosen in round
-// 1.
+// With an initial leader, every node starts as if it had learned that this leader's value was
+// chosen in the first round.
 void Paxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         const Ballot first{1, ctx.initial_leader};
@@ -111,7 +111,7 @@ void Paxos::on_message(State& s, const Context& ctx, NodeId from, const Message&
 // --- proposer ------------------------------------------------------------------------------------
 
 // Phase 1a. The proposer picks a ballot higher than any that it has seen. It promises that ballot
-// itself and persists it, so that it cannot reuse the ballot after a restart.
+// itself and persists the promise, so that it cannot reuse the ballot after a restart.
 void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     if (s.disk.chosen.made()) {
         return;
@@ -171,7 +171,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& eff
     abandon_ballot(s, ctx, m.promised, effects);
 }
 
-// A proposer that learns of a higher ballot abandons its own (sections 2.4 and 2.5).
+// A proposer that learns of a higher ballot abandons its own ("Paxos Made Simple", sections 2.4 and
+// 2.5).
 void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& effects) {
     const bool proposes = s.memory.phase == Phase::preparing || s.memory.phase == Phase::accepting;
     if (!proposes || to <= s.memory.ballot) {
@@ -205,7 +206,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
         if (!ctx.options.mutations.has(PaxosMutation::promise_not_persisted)) {
-            effects.persist();  // the promise is on the disk before the answer is sent
+            // The promise must be on the disk before the answer is sent.
+            effects.persist();
         }
     }
     const bool silent = ctx.options.mutations.has(PaxosMutation::promise_reports_nothing);
@@ -238,7 +240,8 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
             s.disk.history.erase(s.disk.history.begin());
         }
         s.disk.history.push_back(proposal);
-        effects.persist();  // the acceptance is on the disk before it is announced
+        // The acceptance must be on the disk before any learner hears of it.
+        effects.persist();
         effects.note("[accepts_proposal] accepts {value} under ballot {ballot}", proposal.value,
                      proposal.ballot.round);
     }
@@ -258,8 +261,9 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accepted& m, Eff
     count_acceptance(s, ctx, from, m.proposal, effects);
 }
 
-// A value is chosen when a quorum has accepted it in one ballot (section 2.3). A learner counts
-// only the highest ballot, because a value chosen in a lower ballot is proposed again in it.
+// A value is chosen when a quorum has accepted it in one ballot ("Paxos Made Simple", section 2.3).
+// A learner counts acceptances only for the highest ballot that it has seen. This is enough,
+// because every higher ballot proposes an already chosen value again.
 void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
                              const Proposal& proposal, Effects& effects) {
     Memory& m = s.memory;
@@ -270,7 +274,8 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
         m.heard = proposal.ballot;
         m.acceptors.clear();
     }
-    m.acceptors.insert(acceptor);  // a set, so a duplicated message counts once
+    // The acceptors are a set, so a duplicated message counts only once.
+    m.acceptors.insert(acceptor);
     if (!ctx.options.accept_quorum.is_met(m.acceptors, ctx.members)) {
         return;
     }
@@ -346,8 +351,9 @@ bool contains(const std::vector<Paxos::Proposal>& history, const Paxos::Proposal
 }
 
 /// Returns whether a quorum has ever accepted this proposal, according to the acceptors' histories.
-/// With `count_unknown`, a node also counts if its history no longer reaches back that far, or if
-/// it has not started yet and so has not recorded the initial leader's proposal.
+/// With `count_unknown`, two more kinds of node count as having accepted it. One is a node whose
+/// bounded history no longer reaches back to the proposal. The other is a node that has not started
+/// yet, and so has not recorded the initial leader's proposal.
 bool is_chosen(const PaxosNodes& nodes, const Paxos::Proposal& proposal, bool count_unknown) {
     Paxos::Nodes acceptors;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -380,8 +386,8 @@ bool one_value_known(const PaxosNodes& nodes) {
     return one;
 }
 
-/// Checks that only one value is ever chosen (section 2.1). A value counts as chosen if a quorum
-/// accepted it or a node learned it.
+/// Checks that only one value is ever chosen ("Paxos Made Simple", section 2.1). A value counts as
+/// chosen if a quorum accepted it or a node learned it.
 bool one_value_chosen(const PaxosNodes& nodes) {
     if (one_value_known(nodes)) {
         return true;
@@ -407,7 +413,8 @@ bool one_value_chosen(const PaxosNodes& nodes) {
     return one;
 }
 
-/// Checks that a node learns a value only if that value was chosen (section 2.1).
+/// Checks that a node learns a value only if that value was chosen ("Paxos Made Simple",
+/// section 2.1).
 bool learned_was_chosen(const PaxosNodes& nodes) {
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Proposal& learned = nodes.state(node).disk.chosen;
@@ -418,7 +425,8 @@ bool learned_was_chosen(const PaxosNodes& nodes) {
     return true;
 }
 
-/// Checks that only a proposed value is accepted, and so only such a value is chosen (section 2.1).
+/// Checks that every accepted value was proposed by some node. It follows that only a proposed
+/// value can be chosen ("Paxos Made Simple", section 2.1).
 bool accepted_was_proposed(const PaxosNodes& nodes) {
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Proposal& accepted = nodes.state(node).disk.accepted;

@@ -1,4 +1,4 @@
-// Paxos, single decree: proposers, acceptors and learners choose one value, and only one.
+// Single-decree Paxos, in which proposers, acceptors and learners agree on exactly one value.
 //
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 to 2.5;
 //              for separate quorums in the two phases, H. Howard, D. Malkhi and A. Spiegelman,
@@ -14,7 +14,8 @@
 // Assumptions: Crash faults and a durable disk. Safety does not depend on timing. Liveness requires
 //              one proposer to be undisturbed for three one-way delays.
 // Cost:        One proposer: 4(n-1) messages, and n-1 more to tell the others.
-// Weaknesses:  Duelling proposers may go on forever; nobody replaces the leader that was chosen.
+// Weaknesses:  Duelling proposers may overtake each other forever. The chosen leader is never
+//              replaced, even if it crashes.
 // Scenarios:   tests/scenarios/paxos/
 #pragma once
 
@@ -28,14 +29,14 @@
 
 namespace electionlab {
 
-/// How the nodes learn which value was chosen (section 2.3).
+/// How the nodes learn which value was chosen ("Paxos Made Simple", section 2.3).
 enum class Learning : std::uint8_t {
     told,       ///< acceptances go to the proposer, which tells all nodes
     proposer,   ///< acceptors answer the proposer, and no other node is told
     broadcast,  ///< every acceptor sends its acceptances to all nodes
 };
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class PaxosMutation : std::uint8_t {
     promise_not_persisted,    ///< bug: an acceptor forgets its promise in a crash
     proposes_own_value,       ///< bug: a proposer ignores the values accepted earlier
@@ -105,36 +106,43 @@ struct Paxos {
     };
 
     // --- messages (section 2.2) ---
-    struct Prepare {  ///< phase 1a
+    /// Phase 1a: a proposer asks the acceptors to promise its ballot.
+    struct Prepare {
         Ballot ballot;
         EL_FIELDS(Prepare, ballot)
     };
-    struct Promise {  ///< phase 1b: the acceptor will accept no lower ballot
+    /// Phase 1b: an acceptor promises to accept no lower ballot.
+    struct Promise {
         Ballot ballot;
-        Proposal accepted;  ///< the acceptor's highest accepted proposal; round 0 if it has none
+        /// The highest proposal that the acceptor has accepted. Its round is 0 if there is none.
+        Proposal accepted;
         EL_FIELDS(Promise, ballot, accepted)
     };
-    struct Accept {  ///< phase 2a
+    /// Phase 2a: a proposer asks the acceptors to accept its proposal.
+    struct Accept {
         Proposal proposal;
         EL_FIELDS(Accept, proposal)
     };
-    struct Accepted {  ///< phase 2b, sent to the learners
+    /// Phase 2b: an acceptor tells the learners that it has accepted a proposal.
+    struct Accepted {
         Proposal proposal;
         EL_FIELDS(Accepted, proposal)
     };
-    struct Nack {  ///< rejects a request whose ballot is lower than the promised one
+    /// An acceptor rejects a request because it has already promised a higher ballot.
+    struct Nack {
         Ballot ballot;
         Ballot promised;
         EL_FIELDS(Nack, ballot, promised)
     };
-    struct Chosen {  ///< tells a node which proposal was chosen (section 2.3)
+    /// Tells a node which proposal was chosen ("Paxos Made Simple", section 2.3).
+    struct Chosen {
         Proposal proposal;
         EL_FIELDS(Chosen, proposal)
     };
     using Message = std::variant<Prepare, Promise, Accept, Accepted, Nack, Chosen>;
 
     // --- state ---
-    /// The state that a node persists before it sends an answer (section 2.5).
+    /// The state that a node persists before it sends an answer ("Paxos Made Simple", section 2.5).
     struct Disk {
         Ballot promised;    ///< the highest ballot that the acceptor has promised
         Proposal accepted;  ///< the highest proposal that the acceptor has accepted
@@ -171,7 +179,8 @@ struct Paxos {
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
-    /// Tells the checker which fields are epochs. A ballot's round is one, but its node is not.
+    /// Tells the model checker which fields hold epoch numbers, which it may renumber. A ballot's
+    /// `round` is an epoch number, but a ballot's `node` is not.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }

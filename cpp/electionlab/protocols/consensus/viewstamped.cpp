@@ -46,8 +46,8 @@ void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
     enter_normal_status(s, ctx, effects);
 }
 
-// Recovery, step 1 (section 4.3). The nonce distinguishes responses to this recovery from responses
-// to an earlier one.
+// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). The nonce distinguishes
+// responses to this recovery from responses to an earlier one.
 void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::recovering;
     ++s.disk.nonce;
@@ -76,7 +76,8 @@ void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& e
     }
 }
 
-// A recovering node ignores every message except RecoveryResponse (section 4.3).
+// A recovering node ignores every message except RecoveryResponse ("Viewstamped Replication
+// Revisited", section 4.3).
 void Viewstamped::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                              Effects& effects) {
     if (s.memory.status == Status::recovering) {
@@ -105,9 +106,9 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
     advance_commit(s, ctx, effects);
 }
 
-// Returns whether a backup should process a primary's message, and if so resets its timeout. If the
-// message is from a view that the backup has not entered yet, the backup requests a state transfer
-// instead (section 5.2).
+// Returns whether a backup should process a primary's message, and if so restarts the backup's
+// timeout. If the message is from a view that the backup has not entered yet, the backup requests a
+// state transfer instead ("Viewstamped Replication Revisited", section 5.2).
 bool Viewstamped::accept_from_primary(State& s, const Context& ctx, NodeId from, Epoch view,
                                       Effects& effects) {
     Memory& m = s.memory;
@@ -223,7 +224,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartViewC
         begin_view_change(s, ctx, m.view, effects);
     }
     if (m.view == s.memory.view && s.memory.status == Status::view_change) {
-        s.memory.starting.insert(from);  // a set, so a duplicated message counts once
+        // The senders are a set, so a duplicated message counts only once.
+        s.memory.starting.insert(from);
         send_do_view_change(s, ctx, effects);
     }
 }
@@ -255,9 +257,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const DoViewChan
     }
 }
 
-// View change, step 3. The new primary takes the log with the highest `last_normal`, and the
-// longest such log in a tie. That log contains every committed operation, because the majority that
-// reports overlaps the majority that holds the operation.
+// View change, step 3. The new primary takes the log of the node whose status was normal in the
+// latest view (`last_normal`). In a tie, it takes the longest log. That log contains every
+// committed operation, because the majority that has sent its logs overlaps the majority that holds
+// the operation.
 void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId from,
                                         const DoViewChange& report, Effects& effects) {
     Memory& m = s.memory;
@@ -308,7 +311,8 @@ void Viewstamped::set_view(State& s, const Context& ctx, Epoch view, Effects& ef
     s.memory.view = view;
     if (ctx.options.durable_view) {
         s.disk.view = view;
-        effects.persist();  // the view is on the disk before it is announced
+        // The view must be on the disk before any other node hears of it.
+        effects.persist();
     }
 }
 
@@ -352,8 +356,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& 
     effects.send(from, answer);
 }
 
-// Recovery, step 3. The node needs enough responses with its current nonce, including one from the
-// primary of the latest view that they mention.
+// Recovery, step 3. The node has recovered once it has enough responses with its current nonce. One
+// of them must come from the primary of the latest view that any response mentions.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryResponse& answer,
                      Effects& effects) {
     Found& found = s.memory.found;
@@ -415,7 +419,9 @@ constexpr std::array<Invariant<Viewstamped>, 3> Viewstamped::invariants() {
     using Node = Observable<Viewstamped>;
     return {{{"view_never_decreases",
               [](const Node& before, const Node& after) {
-                  const bool forgot = after.view.epoch == 0;  // the node is down or recovering
+                  // A node that is down or recovering reports view 0, which does not count as a
+                  // decrease.
+                  const bool forgot = after.view.epoch == 0;
                   return forgot || before.view.epoch <= after.view.epoch;
               }},
              {"nonce_never_decreases",

@@ -20,7 +20,8 @@
 //              after its sender has crashed and recovered.
 // Cost:        A view change of n nodes sends n(n-1) StartViewChange, n-1 DoViewChange and n-1
 //              StartView: (n-1)(n+2), when all are up.
-// Weaknesses:  A timeout is lost if the next primary is down or slow. Messages carry whole logs.
+// Weaknesses:  If the next primary is down or slow, the view change takes one more timeout.
+//              Messages carry whole logs.
 // Scenarios:   tests/scenarios/viewstamped/
 #pragma once
 
@@ -76,7 +77,8 @@ struct Viewstamped {
         std::int64_t committed = 0;
         EL_FIELDS(Prepare, view, number, operation, committed)
     };
-    struct PrepareOk {  ///< a backup confirms that it holds the first `number` operations
+    /// A backup confirms that it holds the first `number` operations.
+    struct PrepareOk {
         Epoch view = 0;
         std::int64_t number = 0;
         EL_FIELDS(PrepareOk, view, number)
@@ -107,14 +109,16 @@ struct Viewstamped {
     // --- messages of recovery (section 4.3) ---
     struct Recovery {
         std::int64_t nonce = 0;
-        Epoch view = 0;  ///< the view on the sender's disk, or 0 without `durable_view`
+        /// The view that the sender has on its disk. It is 0 if the option `durable_view` is off.
+        Epoch view = 0;
         EL_FIELDS(Recovery, nonce, view)
     };
     struct RecoveryResponse {
         Epoch view = 0;
         std::int64_t nonce = 0;
-        Log log;                     ///< empty unless the sender is the primary
-        std::int64_t committed = 0;  ///< 0 unless the sender is the primary
+        Log log;  ///< the primary's log; empty if the sender is a backup
+        /// The number of committed operations if the sender is the primary, and otherwise 0.
+        std::int64_t committed = 0;
         EL_FIELDS(RecoveryResponse, view, nonce, log, committed)
     };
     // --- messages of state transfer (section 5.2) ---
@@ -141,19 +145,22 @@ struct Viewstamped {
     // --- state (Figure 2) ---
     enum class Status : std::uint8_t { normal, view_change, recovering };
     struct Disk {
-        std::int64_t nonce = 0;  ///< the nonce of the latest recovery
-        Epoch view = 0;          ///< the latest view, written only with `durable_view`
+        /// The nonce of the latest recovery. It is a counter that increases at every restart.
+        std::int64_t nonce = 0;
+        /// The node's latest view. It is written only if the option `durable_view` is on.
+        Epoch view = 0;
         EL_FIELDS(Disk, nonce, view)
     };
     /// The replies that a view change or a recovery has collected so far.
     struct Found {
         Nodes senders;
-        /// In a view change, the highest `last_normal` reported. In a recovery, the highest view of
-        /// any response.
+        /// During a view change, this is the highest `last_normal` that any DoViewChange has
+        /// reported. During a recovery, it is the highest view in any response.
         Epoch view = 0;
         Log log;
         std::int64_t committed = 0;
-        bool from_primary = false;  ///< in a recovery, whether the primary of `view` has responded
+        /// During a recovery, whether the primary of `view` has responded.
+        bool from_primary = false;
         EL_FIELDS(Found, senders, view, log, committed, from_primary)
     };
     struct Memory {
@@ -162,7 +169,8 @@ struct Viewstamped {
         Epoch last_normal = 0;
         Log log;
         std::int64_t committed = 0;
-        std::vector<std::int64_t> prepared;  ///< as primary, how many operations each node holds
+        /// At the primary, the number of operations that each node holds.
+        std::vector<std::int64_t> prepared;
         Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
         bool reported = false;  ///< whether this node has sent DoViewChange for this view
         Found found;
@@ -180,9 +188,9 @@ struct Viewstamped {
     static constexpr NodeId primary_of(Epoch view, NodeId members) {
         return static_cast<NodeId>((view - 1) % members) + 1;
     }
-    /// Returns how many responses a recovering node needs, which is f+1 of 2f+1 nodes. The node may
-    /// have been part of a quorum before it lost its memory, so the responders must include another
-    /// member of every quorum.
+    /// Returns how many responses a recovering node needs. In a cluster of 2f+1 nodes, this is f+1.
+    /// The node may have been part of a quorum before it lost its memory, so the responders must
+    /// include another member of every quorum.
     static constexpr std::size_t answers_needed(NodeId members) {
         return members - quorum_size(members) + 1;
     }
@@ -205,7 +213,8 @@ struct Viewstamped {
     static LogView<std::int64_t> log(const State& s) {
         return {s.memory.log, s.memory.view, s.memory.committed};
     }
-    /// Entries carry no view. The whole log belongs to the last view in which the node was normal.
+    /// Returns the view to which a log entry belongs. Entries do not record a view, so the whole
+    /// log belongs to the last view in which the node's status was normal.
     static Epoch term_at(const State& s, std::int64_t) { return s.memory.last_normal; }
 
  private:

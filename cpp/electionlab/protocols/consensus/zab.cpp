@@ -37,9 +37,9 @@ const Entry* find(const std::vector<Entry>& entries, NodeId node) {
     return place != entries.end() && place->node == node ? &*place : nullptr;
 }
 
-// Returns whether two ballots agree. The vote of a looking node must match exactly, including its
-// round. For following and leading nodes, the leader and the epoch are enough, because these nodes
-// may have decided in different rounds.
+// Returns whether two ballots agree. If either sender is still looking for a leader, the votes and
+// their rounds must match exactly. If both senders are following or leading, only the leader and
+// the epoch must match, because these nodes may have decided in different rounds.
 bool same(const Zab::Ballot& a, const Zab::Ballot& b) {
     if (a.state == Zab::Peer::looking || b.state == Zab::Peer::looking) {
         return a.vote == b.vote && a.round == b.round;
@@ -277,8 +277,9 @@ void Zab::send_notifications(State& s, const Context& ctx, Effects& effects) {
     s.memory.votes.put({ctx.self, s.memory.proposal, s.memory.round, Peer::looking});
 }
 
-// A following or leading node answers a looking node with the vote that won. A looking node answers
-// a vote from an older round with its own current vote.
+// A following or leading node answers a node that is looking for a leader with the vote that won.
+// If the receiver is itself still looking, it answers a vote from an older round with its own
+// current vote.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects) {
     if (s.memory.peer != Peer::looking) {
         if (m.state == Peer::looking) {
@@ -294,13 +295,15 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
             s.memory.round, from);
         effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
     }
-    // Only a new vote postpones the resend timer, and only before the first resend. Otherwise nodes
-    // that missed the best vote and keep resending a worse one could delay its resending forever.
+    // A received vote postpones this node's resend timer only if the vote is new, and only before
+    // the first resend. Otherwise, nodes that missed this node's vote could keep resending a worse
+    // vote, and so keep this node from ever resending the better one.
     const Ballot* const known = s.memory.votes.find(from);
     const bool news = known == nullptr || !same(*known, {from, m.vote, m.round, m.state});
     const bool postpones = s.memory.finalizing || (news && s.memory.repeated == 0);
     if (s.memory.finalizing) {
-        // A vote that is no better is dropped, and the finalize wait restarts.
+        // The received vote is no better than this node's, so the node drops it and restarts its
+        // wait for a better vote.
         if (!better(m.vote, s.memory.proposal)) {
             effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
             return;
@@ -319,8 +322,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
     }
 }
 
-// Handles the vote of a looking node. The receiver ignores an earlier round and joins a later one.
-// If the vote is better than its own, it adopts and broadcasts that vote.
+// Handles the vote of a node that is looking for a leader. The receiver ignores a vote from an
+// earlier round, and moves on to a later round. If the vote is better than the receiver's own, the
+// receiver adopts and broadcasts it.
 void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
                   Effects& effects) {
     if (m.round < s.memory.round) {
@@ -361,8 +365,9 @@ void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
 }
 
-// Handles the vote of a following or leading node. The receiver joins that leader, whatever its own
-// round, once a quorum names the leader and the leader itself confirms.
+// Handles the vote of a node that is already following or leading. Once a quorum names the same
+// leader, and that leader confirms that it leads, the receiver joins it even if the receiver is in
+// a different round.
 void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
                       Effects& effects) {
     const Ballot ballot{from, m.vote, m.round, m.state};
@@ -381,8 +386,9 @@ void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notificat
     }
 }
 
-// A leader must have reported LEADING itself, or a crashed leader could be elected again and again.
-// If the votes name this node, it accepts them only if they are from its current round.
+// Returns whether the leader that the votes name can be accepted. That leader must itself have
+// reported the state LEADING, because otherwise a crashed leader could be elected again and again.
+// If the votes name this node, they must be from this node's current round.
 bool Zab::check_leader(const State& s, const Context& ctx, const Ballots& ballots,
                        const Notification& m) {
     if (m.vote.leader == ctx.self) {
@@ -421,7 +427,7 @@ void Zab::follow(State& s, const Context& ctx, Effects& effects) {
 }
 
 // Returns whether the sender is this node's leader. Any other sender has no connection to this
-// node, and gets Closed.
+// node, so the node answers it with Closed.
 bool Zab::is_from_leader(const State& s, NodeId from, Effects& effects) {
     if (s.memory.peer == Peer::following && s.memory.decided.leader == from) {
         return true;
@@ -435,7 +441,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Eff
         return;
     }
     if (s.memory.stage != Stage::connecting) {
-        if (m.epoch == s.memory.epoch) {  // the leader missed the ACKEPOCH, so resend it
+        // The leader has repeated LEADERINFO, so it missed the ACKEPOCH. Send the ACKEPOCH again.
+        if (m.epoch == s.memory.epoch) {
             effects.send(from, s.memory.accepted);
         }
         return;
@@ -493,7 +500,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
                      m.epoch);
         s.memory.stage = Stage::broadcast;
         if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
-            // All members of the ensemble must report the same epoch to looking nodes.
+            // Record the new epoch in the winning vote, because the leader and all its followers
+            // must report the same epoch to a node that is looking for a leader.
             s.memory.decided.peer_epoch = m.epoch;
         }
     }
@@ -502,8 +510,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
     effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
 }
 
-// A ping shows that its sender is alive. The leader extends the learner's deadline, and a follower
-// resets its read timeout and answers.
+// A ping shows that its sender is alive. A leader that receives one extends the follower's
+// deadline. A follower that receives one restarts its read timeout and answers with a ping.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects) {
     if (s.memory.peer == Peer::leading) {
         if (Learner* const l = learner_of(s, from, m.epoch, effects); l != nullptr) {
@@ -581,8 +589,8 @@ auto Zab::learner(State& s, NodeId node) -> Learner* {
     return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
 }
 
-// Returns the sender's record if it is a connected learner and `epoch` is the current one, or else
-// null. A sender that is not connected gets Closed.
+// Returns the leader's record of the sender, or null if the sender is not connected or `epoch` is
+// not the current epoch. A sender that is not connected is answered with Closed.
 auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
     Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
     if (found == nullptr) {
@@ -591,8 +599,8 @@ auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Le
     return found != nullptr && epoch == s.memory.epoch ? found : nullptr;
 }
 
-// The leader chooses a new epoch that is higher than the accepted epochs of a quorum, including its
-// own.
+// The leader chooses a new epoch that is higher than every accepted epoch that a quorum has
+// reported. The leader itself is part of that quorum.
 void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects) {
     if (s.memory.peer != Peer::leading) {
         effects.send(from, Closed{});
@@ -688,7 +696,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& e
         l->stage = Stage::synchronised;
         send_next_step(s, *l, effects);
     } else {
-        l->stage = Stage::broadcast;  // this ACK answers UPTODATE
+        // The learner was already synchronised, so this ACK answers UPTODATE and ends the
+        // handshake.
+        l->stage = Stage::broadcast;
     }
 }
 
@@ -701,7 +711,8 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     }
     effects.note("[leads_epoch] leads epoch {epoch}", s.memory.epoch);
     s.memory.phase = Phase::broadcast;
-    s.memory.committed = s.disk.history.last_index();  // a quorum has the whole history
+    // A quorum now has the leader's whole history, so all of that history is committed.
+    s.memory.committed = s.disk.history.last_index();
     s.memory.half = false;
     s.memory.decided.peer_epoch = s.memory.epoch;
     effects.cancel_timer(Timer::phase);
@@ -713,7 +724,8 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Sends a learner the next message of its handshake, if the leader has reached that phase itself.
+// Sends a learner the next message of its handshake, unless the leader has not yet reached the
+// phase to which that message belongs.
 void Zab::send_next_step(const State& s, Learner& l, Effects& effects) {
     l.waited = false;
     const Epoch epoch = s.memory.epoch;
@@ -744,8 +756,8 @@ void Zab::send_next_step(const State& s, Learner& l, Effects& effects) {
     }
 }
 
-// The leader pings every half tick. On every full tick, it also checks that a quorum is still
-// connected, and resends any step that a learner has left unanswered for a tick.
+// The leader pings its followers every half tick. On every full tick, it also checks that a quorum
+// is still connected, and resends any handshake message that has gone unanswered for a tick.
 void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
     s.memory.half = !s.memory.half;
     const bool tick = !s.memory.half;

@@ -74,10 +74,11 @@ constexpr bool better(const ZabVote& a, const ZabVote& b) {
     return a.zxid != b.zxid ? a.zxid > b.zxid : a.leader > b.leader;
 }
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class ZabMutation : std::uint8_t {
-    fle_backward_round,  ///< bug: a node leads when votes of an earlier round say so
-    fle_mixed_epochs,    ///< bug: a follower keeps reporting the epoch in which it voted
+    fle_backward_round,  ///< bug: a node becomes leader on the votes of an earlier election round
+    /// Bug: a follower keeps reporting the epoch in its vote instead of the leader's new epoch.
+    fle_mixed_epochs,
 };
 
 /// The initial contents of a node's disk.
@@ -146,11 +147,13 @@ struct Zab {
 
     /// ZooKeeper's server states LOOKING, FOLLOWING and LEADING.
     enum class Peer : std::uint8_t { looking, following, leading };
-    /// The progress of a follower's handshake with its leader. Both of them track it.
+    /// The progress of a follower's handshake with its leader. The follower and the leader each
+    /// keep their own copy.
     enum class Stage : std::uint8_t { connecting, discovered, synchronised, broadcast, gone };
 
-    /// How a follower gets the leader's history: by appending to its own, by truncating its own
-    /// first, or by replacing it.
+    /// How a follower gets the leader's history. With `diff` it appends the missing transactions,
+    /// with `trunc` it first truncates its own history, and with `snap` it replaces its whole
+    /// history.
     enum class Sync : std::uint8_t { diff, trunc, snap };
 
     struct Transaction {
@@ -161,8 +164,8 @@ struct Zab {
     };
 
     // --- messages of the election ---
-    /// Carries a vote. A looking node sends its current vote, and any other node sends the vote
-    /// that won.
+    /// Carries a vote. A node that is still looking for a leader sends its current vote. A
+    /// following or leading node sends the vote that won the election.
     struct Notification {
         Vote vote;
         Epoch round = 0;  ///< the election round that the vote belongs to
@@ -184,8 +187,9 @@ struct Zab {
     /// A follower accepts the new epoch, and reports its current epoch and last zxid.
     struct AckEpoch {
         Epoch epoch = 0;
-        /// False if the follower had already accepted this epoch. It then does not count towards
-        /// the quorum, because it may have counted for another leader.
+        /// Whether this message counts towards the leader's quorum. It does not if the follower had
+        /// already accepted this epoch, because the follower may then have counted for another
+        /// leader.
         bool counts = false;
         Epoch current_epoch = 0;
         Zxid zxid;
@@ -224,7 +228,8 @@ struct Zab {
     // --- messages of the broadcast phase ---
     struct Proposal {
         Epoch epoch = 0;
-        std::int64_t after = 0;  ///< how many transactions precede these
+        /// The number of transactions in the leader's history that precede `transactions`.
+        std::int64_t after = 0;
         std::vector<Transaction> transactions;
         EL_FIELDS(Proposal, epoch, after, transactions)
     };
@@ -243,7 +248,8 @@ struct Zab {
 
     // --- commands ---
     /// Closes all of the node's connections, as the operating system does when a process is killed.
-    /// Give this command just before a crash, because peers do not notice a crash by itself.
+    /// To model a killed process, give this command just before the crash. Otherwise peers notice
+    /// the crash only through their timeouts.
     struct CloseConnections {
         EL_FIELDS(CloseConnections)
     };
@@ -269,8 +275,8 @@ struct Zab {
         Peer state = Peer::looking;
         EL_FIELDS(Ballot, node, vote, round, state)
     };
-    /// The latest ballot of each node, sorted by node. It caches the number of agreeing ballots, so
-    /// that counting a vote does not get slower in a larger cluster.
+    /// The latest ballot of each node, sorted by node. The class caches the number of agreeing
+    /// ballots, so that counting a vote does not get slower in a larger cluster.
     class Ballots {
      public:
         using value_type = Ballot;
@@ -303,42 +309,52 @@ struct Zab {
         Ballot cached_{no_node, {}, -1};
         std::size_t agreeing_ = 0;  // how many ballots agree with `cached_`
     };
-    /// The leader's record of one learner, which is ZooKeeper's word for a node that connects to
-    /// it.
+    /// The leader's record of one learner. "Learner" is ZooKeeper's word for a node that connects
+    /// to the leader.
     struct Learner {
         NodeId node = no_node;
-        /// The last step that the learner has answered, or `gone` if its connection is closed.
+        /// The last step of the handshake that the learner has answered, or `gone` if its
+        /// connection is closed.
         Stage stage = Stage::connecting;
-        std::int64_t deadline = 0;  ///< the leader disconnects a silent learner after this tick
-        bool accepted = false;      ///< its ACKEPOCH counts towards the quorum
-        bool acknowledged = false;  ///< its ACK counts towards the quorum
-        bool waited = false;        ///< a tick has begun since the leader last sent it a step
-        std::int64_t held = 0;      ///< how many transactions it has acknowledged
-        Zxid zxid{};                ///< the learner's last zxid before synchronisation
+        /// The leader disconnects the learner if it has heard nothing from the learner by this
+        /// tick.
+        std::int64_t deadline = 0;
+        bool accepted = false;      ///< whether the learner's ACKEPOCH counts towards the quorum
+        bool acknowledged = false;  ///< whether the learner's ACK counts towards the quorum
+        /// Whether a tick has begun since the leader last sent this learner a handshake message. If
+        /// so, the leader resends the message at the next tick.
+        bool waited = false;
+        std::int64_t held = 0;  ///< how many transactions the learner has acknowledged
+        Zxid zxid{};            ///< the learner's last zxid before synchronisation
         EL_FIELDS(Learner, node, stage, deadline, accepted, acknowledged, waited, held, zxid)
     };
     enum class Phase : std::uint8_t { election, discovery, acceptance, synchronisation, broadcast };
     struct Memory {
         Peer peer = Peer::looking;
-        // The state of FastLeaderElection.
-        Epoch round = 0;            ///< the election round, which ZooKeeper calls the logical clock
-        Vote proposal;              ///< this node's vote in the current round
-        Ballots votes;              ///< the votes received in the current round
-        Ballots ensemble;           ///< the votes of following and leading nodes, from any round
-        bool finalizing = false;    ///< a quorum agrees, and the node waits for a better vote
+        // The next fields are the state of the election (ZooKeeper's FastLeaderElection).
+        Epoch round = 0;   ///< the election round, which ZooKeeper calls the logical clock
+        Vote proposal;     ///< this node's vote in the current round
+        Ballots votes;     ///< the votes received in the current round
+        Ballots ensemble;  ///< the votes of following and leading nodes, from any round
+        /// Whether a quorum agrees with this node's vote, and the node is only waiting in case a
+        /// better vote arrives.
+        bool finalizing = false;
         std::int64_t repeated = 0;  ///< how often the node has resent its vote in this round
-        // The state after the election is decided.
+        // The remaining fields are used once the election is decided.
         Vote decided;
         Epoch decided_round = 0;
-        Epoch epoch = 0;                  ///< the new epoch, once known
-        Stage stage = Stage::connecting;  ///< as follower, the progress of the handshake
+        Epoch epoch = 0;  ///< the new epoch, once known
+        /// At a follower, the progress of its handshake with the leader.
+        Stage stage = Stage::connecting;
         std::int64_t refusals = 0;
-        AckEpoch accepted;  ///< as follower, the ACKEPOCH that it sent, kept for resending
-        Phase phase = Phase::election;  ///< as leader, the current phase of Zab
+        /// At a follower, the ACKEPOCH that it has sent, which is kept so that it can be sent
+        /// again.
+        AckEpoch accepted;
+        Phase phase = Phase::election;  ///< At the leader, the current phase of Zab.
         std::vector<Learner> learners;
         std::int64_t tick = 0;
         bool half = false;
-        std::int64_t committed = 0;  ///< how many transactions it knows to be committed
+        std::int64_t committed = 0;  ///< how many transactions the node knows to be committed
         GhostState<Transaction> ghost;
         EL_FIELDS(Memory, peer, round, proposal, votes, ensemble, finalizing, repeated, decided,
                   decided_round, epoch, stage, refusals, accepted, phase, learners, tick, half,

@@ -11,7 +11,8 @@ bool is_synchronised(Zab::Stage stage) {
     return stage == Zab::Stage::synchronised || stage == Zab::Stage::broadcast;
 }
 
-// Appends the transactions that are new, unless that would leave a gap. Returns whether it did.
+// Appends those transactions of `sent` that the history lacks, unless that would leave a gap.
+// `after` is the number of transactions that precede `sent`. Returns whether anything was appended.
 bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transaction>& sent) {
     const std::int64_t held = disk.history.last_index();
     if (after > held || after <= held - std::ssize(sent)) {
@@ -42,8 +43,10 @@ bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
 
 // --- synchronisation ---
 
-// The leader knows only the follower's last zxid. If it has transactions of that epoch too, the
-// histories agree up to the last one that both have. Otherwise it cannot tell where they diverge.
+// Builds the NEWLEADER message that brings a follower up to date. The leader knows only the
+// follower's last zxid. If the leader also has transactions of that zxid's epoch, the two histories
+// agree up to the last transaction that both have. Otherwise the leader cannot tell where the
+// histories diverge, so it sends its whole history.
 auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     const auto& history = s.disk.history;
     const std::int64_t index =
@@ -56,8 +59,9 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     return {s.memory.epoch, s.disk.last_zxid, sync, keep, history.after(keep)};
 }
 
-// A follower that rejoins its current epoch never truncates. The message may be a delayed one, and
-// the follower may have acknowledged more transactions since it was sent.
+// Applies the leader's history. A follower that rejoins its current epoch never truncates its own
+// history, because the message may be a delayed one and the follower may have acknowledged more
+// transactions since it was sent.
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
     if (s.disk.current_epoch != m.epoch) {
         if (m.sync == Sync::trunc) {
@@ -90,7 +94,8 @@ void Zab::propose(State& s, const Context& ctx, std::int64_t value, Effects& eff
             effects.send(l.node, proposal);
         }
     }
-    commit(s, ctx, effects);  // in a cluster of one, the leader alone is a quorum
+    // In a cluster of one node, the leader alone is a quorum and can commit immediately.
+    commit(s, ctx, effects);
 }
 
 void Zab::on(State& s, const Context&, NodeId from, const Proposal& m, Effects& effects) {

@@ -9,8 +9,8 @@ namespace electionlab {
 
 namespace {
 
-// NFD-S needs synchronised clocks, so it uses the wall clock. The other detectors only measure
-// intervals, so they use the monotonic clock.
+// The detector NFD-S (Chen, Toueg and Aguilera) needs synchronised clocks, so it uses the wall
+// clock. The other detectors only measure intervals, so they use the monotonic clock.
 Instant clock_of(const HeartbeatElection::Context& ctx) {
     return ctx.options.detector == DetectorKind::nfd_s ? ctx.wall_clock() : ctx.clock;
 }
@@ -46,8 +46,8 @@ void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effect
 void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
                                  Effects& effects) {
     if (timer == Timer::beat) {
-        // A node that is better than the initial leader claims the leadership at its first
-        // heartbeat.
+        // Choose the leader again, so that a node whose id is preferred to the initial leader's
+        // claims the leadership at its first heartbeat.
         choose_leader(s, ctx);
         effects.broadcast(Heartbeat{s.memory.beats});
         return schedule_heartbeat(s, ctx, effects);
@@ -94,7 +94,8 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
         }
     }
     choose_leader(s, ctx);
-    // Even a better node follows the initial leader until it sends its first heartbeat.
+    // A node whose id is preferred to the initial leader's still starts as a follower. It claims
+    // the leadership only when it sends its first heartbeat.
     if (known != no_node && is_better(ctx.options, ctx.self, known)) {
         s.memory.leader = known;
     }
@@ -105,9 +106,9 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
 void HeartbeatElection::schedule_heartbeat(State& s, const Context& ctx, Effects& effects) {
     const Duration interval = ctx.options.heartbeat_interval;
     NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
-    // If the timer fires early, the node uses up heartbeat numbers ahead of its clock. The fixed
-    // and phi detectors ignore the numbers, so the node must not stay silent until its clock
-    // catches up.
+    // If the timer keeps firing early, the heartbeat numbers run ahead of the clock, and the next
+    // number would be due only after a long silence. The fixed and phi detectors ignore the
+    // numbers, so with these detectors the node takes the next number from its clock again.
     const DetectorKind kind = ctx.options.detector;
     if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
         next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);

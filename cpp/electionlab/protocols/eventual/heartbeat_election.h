@@ -1,4 +1,5 @@
-// Heartbeat election: every node watches all others and follows the best node that it trusts.
+// Heartbeat election: every node monitors the heartbeats of all others, and follows the lowest (or
+// highest) node that it does not suspect of having failed.
 //
 // Source:      The classic way to build an eventual leader on a failure detector: T. D. Chandra,
 //              S. Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal
@@ -27,10 +28,10 @@ namespace electionlab {
 
 enum class Preference : std::uint8_t { lowest, highest };
 
-/// The behaviour of a node that trusts at most half of all nodes.
+/// What a node does if its failure detector trusts at most half of all nodes.
 enum class PartitionHandling : std::uint8_t {
-    ignore,          ///< it carries on, so each side of a partition has its own leader
-    pause_minority,  ///< it neither leads nor follows until it trusts a majority
+    ignore,          ///< the node carries on, so each side of a partition has its own leader
+    pause_minority,  ///< the node neither leads nor follows until it trusts a majority
 };
 
 struct HeartbeatOptions : DetectorOptions {
@@ -52,8 +53,8 @@ struct HeartbeatElection {
     using Options = HeartbeatOptions;
 
     // --- messages ---
-    /// Shows that the sender is alive. Heartbeat number i is sent when the sender's clock reads i
-    /// heartbeat intervals.
+    /// Shows that the sender is alive. Heartbeat number i is sent at time i * `heartbeat_interval`
+    /// on the sender's clock.
     struct Heartbeat {
         std::int64_t number = 0;
         EL_FIELDS(Heartbeat, number)

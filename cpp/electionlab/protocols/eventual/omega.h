@@ -1,4 +1,5 @@
-// Omega, communication-efficient: once the cluster is stable, only the leader sends messages.
+// A communication-efficient implementation of the eventual leader detector Omega. Once the cluster
+// is stable, only the leader sends messages.
 //
 // Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg,
 //              "Communication-efficient leader election and consensus with limited link synchrony",
@@ -63,13 +64,15 @@ struct Omega {
         std::int64_t phase = 0;        ///< how often the sender has stepped down voluntarily
         EL_FIELDS(Alive, accusations, phase)
     };
-    /// Tells a node that its ALIVE did not arrive before the sender's timeout.
+    /// Accuses the receiver of being slow, because its ALIVE did not arrive before the sender's
+    /// timeout.
     struct Accusation {
-        /// The accused node's last known phase. The accusation is void if that phase is over.
+        /// The accused node's phase, as far as the accuser knows. The accused node ignores the
+        /// accusation if it has since stepped down voluntarily, which starts a new phase.
         std::int64_t phase = 0;
         EL_FIELDS(Accusation, phase)
     };
-    /// Tells a node that its accusation count is higher than the one in its ALIVE.
+    /// Tells a node that it has been accused more often than its ALIVE reported.
     struct Reminder {
         std::int64_t accusations = 0;
         EL_FIELDS(Reminder, accusations)
@@ -82,10 +85,10 @@ struct Omega {
         EL_FIELDS(Disk, accusations)
     };
     struct Peer {
-        std::int64_t accusations = 0;  ///< the highest count that the peer has reported
+        std::int64_t accusations = 0;  ///< the highest accusation count that the peer has reported
         std::int64_t phase = 0;
         std::int64_t expiries = 0;  ///< how often the timeout for this peer has expired
-        bool active = false;        ///< the peer's last ALIVE arrived less than a timeout ago
+        bool active = false;  ///< whether the peer's last ALIVE arrived less than a timeout ago
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };
     struct Memory {
@@ -123,7 +126,8 @@ struct Omega {
                    Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Reminder& m, Effects& effects);
 
-    /// Returns a node's accusation count and id. The active node with the lowest such pair leads.
+    /// Returns a node's accusation count and id. Among the nodes heard from recently, the one with
+    /// the lowest such pair leads.
     static std::pair<std::int64_t, NodeId> rank_of(const State& s, const Context& ctx, NodeId node);
     static void update_leader(State& s, const Context& ctx, Effects& effects);
     static void accept_count(State& s, const Context& ctx, std::int64_t count, Effects& effects);

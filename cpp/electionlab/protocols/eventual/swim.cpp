@@ -62,7 +62,8 @@ bool Swim::overrides(const Update& news, Status known, std::int64_t incarnation)
 
 void Swim::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.members.resize(ctx.members);
-    // Nodes below the initial leader start out as dead, because they would lead otherwise.
+    // Nodes with a lower id than the initial leader start out marked as dead, because the lowest
+    // live node leads.
     for (NodeId lower = 1; lower < ctx.initial_leader; ++lower) {
         s.memory.members.at(lower - 1).status = Status::dead;
     }
@@ -106,12 +107,14 @@ void Swim::on_message(State& s, const Context& ctx, NodeId from, const Message& 
     std::visit(
         [&](const auto& m) {
             for (const Update& news : m.updates) {
-                if (news.member != no_node) {  // an injected message may name no member
+                // A message that a script has injected may contain an update that names no member.
+                // Such an update is skipped.
+                if (news.member != no_node) {
                     apply_update(s, ctx, news, effects);
                 }
             }
-            // A node below the initial leader starts out as dead, and refutes that on its first
-            // message.
+            // A node with a lower id than the initial leader starts out marked as dead, even in its
+            // own list. It refutes that status when it receives its first message.
             if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
                 refute(s, ctx, {ctx.self, Status::dead, s.disk.incarnation}, effects);
             }
@@ -174,7 +177,8 @@ void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
 void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
     const Memory& m = s.memory;
     if (m.target == no_node || m.members.at(m.target - 1).status == Status::dead) {
-        return;  // a dead node is only pinged directly, to let it rejoin
+        // No proxies are asked about a dead node. It is pinged directly only so that it can rejoin.
+        return;
     }
     std::vector<NodeId> others;
     for (NodeId node = 1; node <= ctx.members; ++node) {
@@ -194,7 +198,7 @@ void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
 }
 
 // Targets are probed round-robin, in a random order that is reshuffled after each round. Two probes
-// of the same node are therefore less than two rounds apart (section 4.3).
+// of the same node are therefore less than two rounds apart (SWIM paper, section 4.3).
 NodeId Swim::next_target(State& s, const Context& ctx) {
     Memory& m = s.memory;
     if (!ctx.options.round_robin && ctx.members > 1) {
@@ -243,7 +247,8 @@ void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& eff
     if (news.status == Status::alive) {
         return;
     }
-    // The sender missed an earlier refutation, perhaps in a partition, so it is gossiped again.
+    // The update is about an older incarnation, so its sender has missed this node's refutation,
+    // perhaps during a partition. Gossip the refutation again.
     if (news.incarnation < s.disk.incarnation) {
         return queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     }
@@ -295,8 +300,8 @@ void Swim::choose_leader(State& s, const Context& ctx) {
             s.memory.leader = node;
         }
     }
-    // A node below the initial leader starts out as dead in its own view. Until it has refuted
-    // that, it follows the lowest live member.
+    // A node with a lower id than the initial leader starts out marked as dead in its own list.
+    // Until it has refuted that status, it follows the lowest member that is not dead.
     if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
         for (NodeId node = 1; node <= ctx.members; ++node) {
             if (s.memory.members.at(node - 1).status != Status::dead) {

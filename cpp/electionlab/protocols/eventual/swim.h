@@ -1,5 +1,5 @@
-// SWIM membership: random probes detect dead nodes, and gossip on the probes spreads the news. Each
-// node follows the lowest member in its view.
+// SWIM membership: random probes detect dead nodes, and membership updates are piggybacked on the
+// probes. Each node follows the lowest member that it does not consider dead.
 //
 // Source:      A. Das, I. Gupta, A. Motivala, "SWIM: Scalable Weakly-consistent Infection-style
 //              Process Group Membership Protocol", DSN 2002: section 3.1 (probing), 3.2 and 4.1
@@ -86,12 +86,13 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Update, member, status, incarnation)
     };
-    /// Returns whether `news` overrides a member's known status and incarnation (section 4.2).
+    /// Returns whether `news` overrides a member's known status and incarnation (SWIM paper,
+    /// section 4.2).
     static bool overrides(const Update& news, Status known, std::int64_t incarnation);
 
     // --- messages ---
-    /// Probes whether the receiver is alive. The origin sends it directly, or a proxy sends it on
-    /// the origin's behalf.
+    /// Probes whether the receiver is alive. The node that started the probe (`origin`) sends the
+    /// ping directly, or a proxy sends it on that node's behalf.
     struct Ping {
         NodeId origin = no_node;  ///< the node that started the probe
         std::int64_t probe = 0;   ///< the origin's sequence number for this probe
@@ -105,7 +106,8 @@ struct Swim {
         std::vector<Update> updates;
         EL_FIELDS(PingReq, target, probe, updates)
     };
-    /// The answer to a ping. It returns to the origin, through the proxy if there was one.
+    /// The answer to a ping. It travels to the node that started the probe, through the proxy if
+    /// there was one.
     struct Ack {
         NodeId origin = no_node;
         NodeId target = no_node;
@@ -138,8 +140,10 @@ struct Swim {
         std::vector<NodeId> order;  ///< this round's probe targets, in random order
         std::size_t next = 0;       ///< the index of the next target in `order`
         std::int64_t probe = 0;     ///< the sequence number of the current probe
-        NodeId target = no_node;    ///< the current probe's target, until it answers
-        /// The seed of this node's random choices. It is derived from the time of its first probe.
+        /// The target of the current probe, or `no_node` once the target has answered.
+        NodeId target = no_node;
+        /// The seed of this node's random choices, which is derived from the time of the node's
+        /// first probe.
         std::int64_t key = 0;
         std::int64_t draws = 0;
         EL_FIELDS(Memory, leader, members, rumours, order, next, probe, target, key, draws)
@@ -166,7 +170,8 @@ struct Swim {
     static constexpr std::array<Invariant<Swim>, 1> invariants();
     static std::vector<Property<Swim>> properties();
 
-    /// Returns how often each update is sent, which is lambda * ceil(log2(n + 1)).
+    /// Returns how often each update is sent. For n members, this is the option `retransmissions`
+    /// times ceil(log2(n + 1)).
     static std::uint32_t sends_per_update(const Options& options, NodeId members);
 
  private:
@@ -174,14 +179,18 @@ struct Swim {
     static void on(State& s, const Context& ctx, NodeId from, const PingReq& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects);
 
-    static void probe_next(State& s, const Context& ctx, Effects& effects);  // sections 3.1 and 4.3
-    static void ask_proxies(State& s, const Context& ctx, Effects& effects);  // section 3.1
-    static NodeId next_target(State& s, const Context& ctx);                  // section 4.3
-    // Applies a membership update if it overrides the known status (section 4.2).
+    // Ends a protocol period and probes the next target (SWIM paper, sections 3.1 and 4.3).
+    static void probe_next(State& s, const Context& ctx, Effects& effects);
+    // Asks other nodes to ping a target that has not answered (SWIM paper, section 3.1).
+    static void ask_proxies(State& s, const Context& ctx, Effects& effects);
+    // Chooses the node to probe next (SWIM paper, section 4.3).
+    static NodeId next_target(State& s, const Context& ctx);
+    // Applies a membership update if it overrides the known status (SWIM paper, section 4.2).
     static void apply_update(State& s, const Context& ctx, const Update& news, Effects& effects);
     static void refute(State& s, const Context& ctx, const Update& news, Effects& effects);
     static void queue_update(State& s, const Update& news);
-    // Selects the updates to piggyback on a message to node `to` (sections 3.2 and 4.1).
+    // Selects the updates to piggyback on a message to node `to` (SWIM paper, sections 3.2 and
+    // 4.1).
     static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);
     static void choose_leader(State& s, const Context& ctx);
     static std::uint64_t draw(State& s, std::uint64_t below);

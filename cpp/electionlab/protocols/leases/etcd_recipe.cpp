@@ -11,8 +11,9 @@ namespace electionlab {
 namespace {
 
 constexpr std::string_view prefix = "leader/";
-constexpr std::int64_t predecessor_watch = 1,
-                       leader_watch = 2;  // the ids of a member's two watches
+// The ids of a member's two watches. One watches the key just before the member's own, and the
+// other watches for a change of leader.
+constexpr std::int64_t predecessor_watch = 1, leader_watch = 2;
 using Step = EtcdRecipe::Step;
 
 NodeId service(const EtcdRecipe::Context& ctx) { return ctx.members + 1; }
@@ -141,7 +142,8 @@ void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
         set_expiry(s, ctx, effects);
         return;
     }
-    // Taking the clock into account keeps request numbers unique even if the disk was lost.
+    // `process` forms the high bits of the request numbers. It is raised to at least the clock's
+    // milliseconds, so that the numbers stay unique even if the disk was lost.
     s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
     effects.persist();
     campaign(s, ctx, Step::granting, effects);
@@ -153,7 +155,8 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
     switch (timer) {
         case Timer::expiry:
             return expire_leases(s, ctx, effects);
-        case Timer::keep_alive:  // the keep-alive is resent at every poll until it is answered
+        case Timer::keep_alive:
+            // The member resends the keep-alive at every poll interval until the service answers.
             effects.send(service(ctx), kv::LeaseKeepAlive{m.lease, ctx.clock});
             effects.set_timer(Timer::keep_alive, TimerSpec::fixed(ctx.options.keep_alive_poll));
             return;
@@ -162,7 +165,9 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
                 "[session_times_out] has had no reply about its lease for a whole TTL, so its "
                 "session ends");
             return lose_session(s, ctx, effects);
-        case Timer::campaign:  // retry the unanswered request, or re-register the watch
+        case Timer::campaign:
+            // Repeat the current step, which retries its unanswered request or registers its watch
+            // again.
             return campaign(s, ctx, m.step, effects);
         case Timer::observe:
             return observe(s, ctx, effects);
@@ -178,8 +183,9 @@ void EtcdRecipe::on_message(State& s, const Context& ctx, NodeId from, const Mes
                 std::same_as<M, kv::LeaseRevoke> || std::same_as<M, kv::Range> ||
                 std::same_as<M, kv::Txn> || std::same_as<M, kv::WatchCreate> ||
                 std::same_as<M, kv::WatchCancel>;
-            if (is_request ==
-                is_service(ctx)) {  // an injected message may reach the wrong kind of node
+            // Only the service handles requests, and only members handle replies. A message that a
+            // script has injected may reach the wrong kind of node, and is then ignored.
+            if (is_request == is_service(ctx)) {
                 on(s, ctx, from, m, effects);
             }
         },
@@ -194,7 +200,8 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
     } else if (std::holds_alternative<Campaign>(command)) {
         if (m.step == Step::out) {
             campaign(s, ctx, m.lease == kv::no_lease ? Step::granting : Step::putting, effects);
-        } else if (m.step == Step::resigning) {  // it campaigns only after its old key is deleted
+        } else if (m.step == Step::resigning) {
+            // The member may campaign again only after its old key has been deleted.
             m.step = Step::returning;
         }
     } else if (std::holds_alternative<Proclaim>(command)) {
@@ -233,8 +240,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGr
     fx.send(from, kv::LeaseGrantReply{m.request, lease, m.ttl});
 }
 
-// A lease that has expired but is not yet deleted cannot be renewed. etcd makes such a request wait
-// for the deletion, and then reports that the lease does not exist.
+// A lease that has expired but is not yet deleted cannot be renewed, so the reply says that the
+// lease does not exist. etcd gives the same reply, but first waits for the deletion.
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,
                     Effects& fx) {
     const kv::GrantedLease* lease = s.disk.store.find_lease(m.lease);
@@ -312,7 +319,8 @@ void EtcdRecipe::persist_and_notify(State& s, Effects& effects) {
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantReply& m,
                     Effects& fx) {
     if (s.memory.member.step != Step::granting || m.request != s.memory.member.campaign) {
-        return;  // the unused lease will simply expire
+        // The reply is stale. The lease that it grants is never renewed, so it will simply expire.
+        return;
     }
     begin_session(s, ctx, m.lease, ctx.clock, fx);
     campaign(s, ctx, Step::putting, fx);
@@ -344,8 +352,9 @@ void EtcdRecipe::begin_session(State& s, const Context& ctx, kv::LeaseId lease, 
     set_session_timers(s, ctx, effects);
 }
 
-// etcd's keep-alive loop and deadline loop both poll, so each timer is rounded up to its next poll.
-// A poll exactly at the deadline does not yet end the session.
+// etcd's client checks for due keep-alives and for the session's deadline only at regular polls, so
+// each timer is rounded up to the next poll. A poll exactly at the deadline does not yet end the
+// session.
 void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effects) {
     const Member& m = s.memory.member;
     const auto wait = [&](Duration poll, Instant at) {
@@ -372,7 +381,8 @@ void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
 
 // --- a member: its campaign ---------------------------------------------------------------------
 
-// Enters `step`, sends its request, and sets the timer that retries it.
+// Moves the campaign to `step`, sends the request of that step, and sets the timer that retries the
+// request.
 void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     Member& m = s.memory.member;
     m.step = step;
@@ -425,7 +435,9 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m,
         campaign(s, ctx, Step::looking, fx);
     } else if (member.step == Step::proclaiming && m.succeeded) {
         campaign(s, ctx, Step::leading, fx);
-    } else if (member.step == Step::proclaiming) {  // etcd's ErrElectionNotLeader
+    } else if (member.step == Step::proclaiming) {
+        // The write failed because the member's key is gone. etcd reports this as
+        // ErrElectionNotLeader.
         fx.note("[learns_key_gone] learns that its key is gone, so it does not lead");
         lose_session(s, ctx, fx);
     } else if (member.step == Step::resigning) {
@@ -439,7 +451,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& 
     Member& member = s.memory.member;
     if (m.request == member.observe) {
         member.observe = 0;
-        if (m.kvs.empty()) {  // there is no leader, so watch the prefix for the first key
+        if (m.kvs.empty()) {
+            // There is no leader, so watch the election's prefix until the first key is created.
             member.leader = no_node;
             member.leader_revision = 0;
             member.observed = std::string(prefix);
@@ -478,7 +491,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& 
         campaign(s, ctx, Step::looking, fx);
     } else if (m.watch == leader_watch && member.observe == 0 && m.key == member.observed &&
                (m.key == prefix ? put : gone)) {
-        member.observed.clear();  // the leader has changed, so read the oldest key again
+        // The leader has changed, so read the oldest key again.
+        member.observed.clear();
         observe(s, ctx, fx);
     }
 }
@@ -491,8 +505,8 @@ void EtcdRecipe::cancel_campaign(State& s, Effects& effects) {
 
 // --- a member: observing the leader -------------------------------------------------------------
 
-// Reads the oldest key to find the leader. If the observer already has a key or prefix to watch, it
-// re-registers that watch instead.
+// Reads the oldest key to find the leader. If the member is already watching for a change of
+// leader, it registers that watch again instead.
 void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {

@@ -97,39 +97,51 @@ struct EtcdRecipe {
 
     // --- state ---
     struct Disk {
-        kv::Store store;  ///< used only by the service
+        kv::Store store;  ///< the key-value store; only the service uses it
         /// Counts a member's starts, so that its request numbers stay unique after a restart.
         std::int64_t process = 0;
         EL_FIELDS(Disk, store, process)
     };
     /// A member's current step. In most steps, it is waiting for a reply or a watch event.
     enum class Step : std::uint8_t {
-        out,       ///< has resigned or closed its session
-        granting,  ///< NewSession: is requesting a lease
-        putting,   ///< Campaign: is creating its key
-        looking,   ///< waitDeletes: is reading the last key created before its own
-        waiting,   ///< waitDeletes: is watching for the deletion of that key
+        out,       ///< the member has resigned or closed its session
+        granting,  ///< the member is requesting a lease (etcd's NewSession)
+        putting,   ///< the member is creating its key (etcd's Campaign)
+        looking,   ///< the member is reading the key just before its own (etcd's waitDeletes)
+        waiting,   ///< the member is waiting for the key just before its own to be deleted
         leading,
-        proclaiming,  ///< Proclaim: leads, and is writing its key again
-        resigning,    ///< Resign: is deleting its key
-        returning,    ///< is deleting its key, and will then campaign again
+        proclaiming,  ///< the member leads and is writing its key again (etcd's Proclaim)
+        resigning,    ///< the member is deleting its key (etcd's Resign)
+        returning,    ///< the member is deleting its key, and will then campaign again
     };
     struct Member {
         Step step = Step::granting;
         kv::LeaseId lease = kv::no_lease;
-        Instant session_from;  ///< the local time from which the session's polls count
+        /// The local time at which the session began. The member's periodic checks for keep-alives
+        /// and for expiry are timed from this moment.
+        Instant session_from;
         Instant next_keep_alive;
-        Instant deadline;             ///< the session ends then, unless a keep-alive is answered
-        kv::Revision revision = 0;    ///< the create revision of its key, used as its fencing token
-        std::string waits_for;        ///< the key of its predecessor in the queue
-        kv::Revision waits_from = 0;  ///< the revision from which it watches `waits_for`
-        std::int64_t requests = 0;    ///< how many requests it has sent since it started
-        std::int64_t campaign = 0;    ///< the number of the campaign's latest request
-        /// the number of the observer's pending read, or 0 while watching
+        /// The local time at which the session ends, unless a keep-alive is answered before then.
+        Instant deadline;
+        /// The revision at which the member's key was created. The member uses it as its fencing
+        /// token.
+        kv::Revision revision = 0;
+        /// The key that was created just before the member's own, and whose deletion the member
+        /// waits for.
+        std::string waits_for;
+        kv::Revision waits_from = 0;  ///< the revision at which the watch on `waits_for` starts
+        std::int64_t requests = 0;    ///< how many requests the member has sent since it started
+        /// The request number of the latest request that the member has sent for its campaign.
+        std::int64_t campaign = 0;
+        /// The request number of the pending read that asks who leads. It is 0 while the member
+        /// watches for a change of leader instead.
         std::int64_t observe = 0;
-        std::string observed;  ///< the key or prefix that the observer watches
+        /// What the member watches to learn of a change of leader. This is the leader's key, or the
+        /// election's key prefix if there is no leader.
+        std::string observed;
         kv::Revision observed_from = 0;
-        NodeId leader = no_node;  ///< the leader, which is the value of the oldest key
+        /// The leader's id, which the member has read from the oldest key.
+        NodeId leader = no_node;
         kv::Revision leader_revision = 0;
         EL_FIELDS(Member, step, lease, session_from, next_keep_alive, deadline, revision, waits_for,
                   waits_from, requests, campaign, observe, observed, observed_from, leader,

@@ -14,13 +14,15 @@ using K = KubernetesLease;
 NodeId server(const K::Context& ctx) { return ctx.members + 1; }
 bool is_server(const K::Context& ctx) { return ctx.self == server(ctx); }
 
-// client-go's IsLeader, which checks whether the observed record names this process.
+// Returns whether the record that this member saw last names this process as the holder
+// (client-go's IsLeader).
 bool is_leader(const K::State& s, const K::Context& ctx) {
     return s.memory.observed.holder == ctx.self &&
            s.memory.observed.process == (ctx.options.stable_identity ? 0 : s.disk.process);
 }
 
-// Go compares monotonic clock readings, so a jump of the wall clock does not affect the lease.
+// Returns whether the observed lease had not yet expired when the current attempt began. client-go
+// compares monotonic clock readings, so a jump of the wall clock does not affect the lease.
 bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     const Duration lease = ctx.options.mutations.has(KubernetesMutation::own_lease_duration)
                                ? ctx.options.lease_duration
@@ -128,7 +130,8 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
     }
     s.disk.process = 1;
     effects.persist();
-    if (first == ctx.self) {  // the initial leader starts as if it had just created the record
+    // The initial leader starts as if it had just created the record.
+    if (first == ctx.self) {
         s.memory.phase = Phase::renewing;
         s.memory.acts = true;
         s.memory.resource_version = 1;
@@ -141,8 +144,9 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
 
 void KubernetesLease::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (!is_server(ctx)) {
-        // A new process number models a new random identity. Taking the clock into account keeps it
-        // unique even if the disk was lost.
+        // A restarted process gets a new random identity, which a new `process` number models. The
+        // number is at least the clock's milliseconds, so that it is unique even if the disk was
+        // lost.
         s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
         // Request numbers jump ahead, so that replies to requests from before the crash are
         // ignored.
@@ -161,8 +165,8 @@ void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effect
             } else if (m.phase == Phase::renewing && !m.in_loop) {
                 renew(s, ctx, effects);
             } else if (m.phase == Phase::renewing) {
-                // As in PollImmediateUntil, a tick is skipped while an attempt is still in
-                // progress.
+                // Like client-go's PollImmediateUntil, the leader skips a retry if its previous
+                // attempt is still in progress.
                 effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_period));
                 if (m.step == Step::none) {
                     try_acquire_or_renew(s, ctx, effects);
@@ -207,13 +211,16 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
     } else if (is_server(ctx)) {
         effects.note("[has_no_elector] is not running an elector");
     } else if (std::holds_alternative<Run>(command)) {
-        // An unanswered release does not delay the next run.
+        // A cancelled elector runs again immediately, even if its request to release the lease is
+        // still unanswered.
         if (s.memory.phase == Phase::stopped ||
             (s.memory.phase == Phase::releasing && !s.memory.acts)) {
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
-        s.memory.acts = false;  // the elector will not run again after the release
+        // The lease is already being released. Clearing `acts` marks the elector as cancelled, so
+        // that it does not run again after the release.
+        s.memory.acts = false;
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("[cancels_elector] has done its work and cancels its elector");
         stop(s, ctx, true, effects);
@@ -255,7 +262,8 @@ void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool al
 
 void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.tried_at = ctx.clock;
-    // Step 1: the leader's fast path updates the record without reading it first.
+    // In step 1 of client-go's tryAcquireOrRenew, a leader with a valid lease updates the record
+    // without reading it first.
     if (is_leader(s, ctx) && is_lease_valid(s, ctx)) {
         Record record = own_record(ctx, s.disk.process, ctx.wall_clock());
         record.acquire_time = s.memory.observed.acquire_time;
@@ -265,7 +273,7 @@ void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects
     get(s, ctx, effects);
 }
 
-// Step 2 of tryAcquireOrRenew reads the record.
+// Reads the record, which is step 2 of client-go's tryAcquireOrRenew.
 void KubernetesLease::get(State& s, const Context& ctx, Effects& effects) {
     s.memory.step = Step::get;
     effects.send(server(ctx), Get{++s.memory.request});
@@ -288,14 +296,16 @@ void KubernetesLease::update(State& s, const Context& ctx, Step step, const Reco
 void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m,
                          Effects& effects) {
     if (s.memory.step != Step::get || m.request != s.memory.request) {
-        return;  // the reply belongs to an abandoned request
+        // The reply belongs to a request that the member has abandoned.
+        return;
     }
     Record record = own_record(ctx, s.disk.process, s.memory.tried_at + ctx.stepped);
     if (!m.found) {
         return update(s, ctx, Step::create, record, effects);
     }
     s.memory.resource_version = m.resource_version;
-    // Step 3: the lease is timed from when the record was seen to change, not from its timestamps.
+    // In step 3 of client-go's tryAcquireOrRenew, a member times the lease from the moment at which
+    // it saw the record change. It does not use the timestamps in the record.
     if (!same_bytes(s.memory.got, m.record)) {
         s.memory.got = m.record;
         set_observed(s, ctx, m.record);
@@ -309,7 +319,8 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
         }
         return finish_attempt(s, ctx, false, effects);
     }
-    // Step 4: write the record, and count a transition if the holder changes.
+    // In step 4 of client-go's tryAcquireOrRenew, the member writes the record, and counts a leader
+    // transition if the holder changes.
     record.leader_transitions = m.record.leader_transitions;
     if (is_leader(s, ctx)) {
         record.acquire_time = m.record.acquire_time;
@@ -355,7 +366,9 @@ void KubernetesLease::finish_attempt(State& s, const Context& ctx, bool succeede
     if (!succeeded) {
         if (m.phase == Phase::acquiring) {
             effects.set_timer(Timer::retry, TimerSpec::between(ctx.options.jittered()));
-        }  // a renewing leader's next tick is already scheduled
+        }
+        // A leader that failed to renew needs no new timer, because its next retry is already
+        // scheduled.
         return;
     }
     m.acts = true;
@@ -373,8 +386,8 @@ void KubernetesLease::finish_attempt(State& s, const Context& ctx, bool succeede
     effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_period));
 }
 
-// Starts a renewal. The leader tries immediately and then at every tick, until an attempt succeeds
-// or the renew deadline passes.
+// Starts a renewal. The leader tries immediately and then once per `retry_period`, until an attempt
+// succeeds or the renew deadline passes.
 void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.in_loop = true;
     effects.set_timer(Timer::deadline, TimerSpec::fixed(ctx.options.renew_deadline));
@@ -382,8 +395,9 @@ void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     try_acquire_or_renew(s, ctx, effects);
 }
 
-// Stops the elector. A program that cancels it has already stopped acting as leader. A program that
-// missed its renew deadline keeps acting until client-go's `release` has returned.
+// Stops the elector. If the program has cancelled the elector, it has already stopped acting as
+// leader. If the program has missed its renew deadline instead, it keeps acting until client-go's
+// `release` has returned.
 void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     Memory& m = s.memory;
     m.in_loop = false;

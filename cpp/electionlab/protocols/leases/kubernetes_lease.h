@@ -33,7 +33,7 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class KubernetesMutation : std::uint8_t {
     no_stop_callback,       ///< bug: a leader keeps acting after its renew deadline
     wall_clock_lease,       ///< bug: a candidate trusts the holder's wall-clock timestamp
@@ -92,7 +92,9 @@ struct KubernetesLease {
         NodeId holder = no_node;
         std::int64_t process = 0;
         std::int64_t lease_duration_seconds = 0;
-        Instant acquire_time;  ///< the writer's wall-clock time, which no decision depends on
+        /// When the holder acquired the lease, by the holder's wall clock. No decision depends on
+        /// this time.
+        Instant acquire_time;
         Instant renew_time;
         Epoch leader_transitions = 0;
         EL_FIELDS(Record, holder, process, lease_duration_seconds, acquire_time, renew_time,
@@ -152,7 +154,9 @@ struct KubernetesLease {
         bool exists = false;                ///< on the API server, whether the record exists
         std::int64_t resource_version = 0;  ///< on the API server, incremented by every write
         Record record;                      ///< on the API server, the stored record
-        std::int64_t process = 0;  ///< on a member, counts its starts and is part of its identity
+        /// On a member, a number that increases at every start. It is part of the member's identity
+        /// as a lease holder.
+        std::int64_t process = 0;
         EL_FIELDS(Disk, exists, resource_version, record, process)
     };
     enum class Phase : std::uint8_t { acquiring, renewing, releasing, stopped };
@@ -160,16 +164,22 @@ struct KubernetesLease {
     /// The state of a member's elector. The API server does not use it.
     struct Memory {
         Phase phase = Phase::acquiring;
-        bool acts = false;     ///< true between the callbacks OnStartedLeading and OnStoppedLeading
-        Epoch epoch = 0;       ///< the record's `leader_transitions` when this node last led
-        bool in_loop = false;  ///< a renewal is in progress, and is retried until the deadline
-        Step step = Step::none;    ///< the request that the current attempt is waiting for
+        /// Whether the member acts as leader. In client-go, this is the time between the callbacks
+        /// OnStartedLeading and OnStoppedLeading.
+        bool acts = false;
+        Epoch epoch = 0;  ///< the record's `leader_transitions` when this node last led
+        /// Whether the leader is trying to renew its lease. It retries until the renew deadline.
+        bool in_loop = false;
+        Step step = Step::none;    ///< the request whose reply the member is waiting for
         std::int64_t request = 0;  ///< the number of the latest request
-        Instant tried_at;          ///< the local time at which the current attempt began
-        Record observed;           ///< client-go's observedRecord: the last record read or written
-        Instant observed_at;  ///< client-go's observedTime: the local time when `observed` was set
-        Record got;           ///< client-go's observedRawRecord: the last result of Get
-        Record written;       ///< the record that the current attempt is writing
+        /// The local time at which the current attempt to acquire or renew the lease began.
+        Instant tried_at;
+        /// The last record that the member has read or written (client-go's observedRecord).
+        Record observed;
+        /// The local time at which `observed` was set (client-go's observedTime).
+        Instant observed_at;
+        Record got;      ///< The record that the last Get returned (client-go's observedRawRecord).
+        Record written;  ///< the record that the current attempt is writing
         std::int64_t resource_version = 0;  ///< the lease's version at the last read or write
         EL_FIELDS(Memory, phase, acts, epoch, in_loop, step, request, tried_at, observed,
                   observed_at, got, written, resource_version)

@@ -70,7 +70,7 @@ constexpr std::array<Invariant<Lease>, 1> Lease::invariants() {
 
 std::vector<Property<Lease>> Lease::properties() {
     return {{"leads_with_a_granted_number", [](const AllNodes<Lease>& nodes) {
-                 // An initial leader holds number 1 even before the manager has started.
+                 // An initial leader holds fencing token 1 even before the manager has started.
                  const Epoch granted = std::max<Epoch>(1, nodes.state(nodes.actors()).disk.token);
                  const auto may_lead = [&](NodeId node) {
                      const View& v = nodes.view(node);
@@ -116,10 +116,9 @@ void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
             "just renewed its lease",
             s.disk.holder);
         grant(s, ctx, s.disk.holder, effects);
-        s.memory.asked_at =
-            // The time of the holder's last Ask is lost, so a Release is ignored until it asks
-            // again.
-            Instant::never();
+        // The crash has lost the time of the holder's last Ask, so the manager ignores any Release
+        // until the holder asks again.
+        s.memory.asked_at = Instant::never();
     }
 }
 
@@ -160,10 +159,12 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
 
 // --- the manager --------------------------------------------------------------------------------
 
-// The manager grants a free lease to the first node that asks, and renews the holder's lease. It
-// counts the lease from now, which is later than the holder's own start at sending the request.
+// The manager grants a free lease to the first node that asks, and renews the lease if its holder
+// asks. The manager times the lease from now, whereas the holder times it from sending the request,
+// so the lease ends first at the holder.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects) {
-    // The lease may expire at this very instant, before its timer.
+    // The lease may expire at this very instant, before the expiry timer has fired. In that case it
+    // is freed here.
     if (ctx.clock >= s.memory.until) {
         set_free(s, ctx, effects);
     }
@@ -182,8 +183,9 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
     effects.send(from, Answer{m.asked_at, s.memory.holder, s.disk.token});
 }
 
-// A holder that crashes after a release forgets about it, and may renew the lease before the
-// Release arrives. It then acts as leader again, so the manager must ignore that Release.
+// A holder may crash after it has sent Release, forget the release, and renew the lease before the
+// Release arrives. That holder then acts as leader again, so the manager must ignore the late
+// Release.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.given_back_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
@@ -201,8 +203,8 @@ void Lease::grant(State& s, const Context& ctx, NodeId holder, Effects& effects)
     effects.set_timer(Timer::expiry, TimerSpec::fixed(ctx.options.lease_ttl));
 }
 
-// Frees the lease without persisting that. If the manager crashes and forgets it, it merely waits
-// for the old lease to expire once more.
+// Frees the lease without a disk write. If a crash makes the manager forget that the lease is free,
+// the manager merely waits for the old lease to expire once more.
 void Lease::set_free(State& s, const Context& ctx, Effects& effects) {
     s.memory.holder = no_node;
     s.memory.waits = false;
@@ -245,7 +247,9 @@ void Lease::on(State& s, const Context& ctx, NodeId, const Answer& m, Effects& e
         }
         return;
     }
-    if (!news) {  // a duplicated or late answer must not shorten the lease
+    if (!news) {
+        // The answer is about the lease that this node already knows. Keep the later end time,
+        // because a duplicated or late answer must not shorten the lease.
         record_holder(s, ctx, m.holder, std::max(until, s.memory.until), effects);
         return;
     }

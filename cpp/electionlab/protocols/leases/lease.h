@@ -4,9 +4,9 @@
 // Source:      C. G. Gray, D. R. Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for
 //              Distributed File Cache Consistency", SOSP 1989 (terms, renewal, clocks, the server's
 //              recovery by waiting for the longest term); M. Burrows, "The Chubby Lock Service",
-//              OSDI 2006, section 2.4 (sequencers, here fencing numbers).
+//              OSDI 2006, section 2.4 (sequencers, here fencing tokens).
 // Modelled:    One manager, which is not a member; a single lease of fixed length; renewal, expiry
-//              and release; a fencing number that grows with every grant; members that keep
+//              and release; a fencing token that grows with every grant; members that keep
 //              retrying; recovery of the manager, either from durable grants or by waiting until
 //              any lease must have expired.
 // Left out:    Multiple leases, leases shared by readers, callbacks that ask a holder to release.
@@ -17,8 +17,8 @@
 //              the wall clock have no effect. A holder is not paused between reading its clock and
 //              acting. The manager keeps its disk.
 // Cost:        An Ask and an Answer per grant, per renewal, and per retry of a waiting member.
-// Weaknesses:  The manager is a single point of failure; a pause past the end of the lease makes
-//              two leaders, which only the fencing number can tell apart.
+// Weaknesses:  The manager is a single point of failure. If a holder is paused past the end of its
+//              lease, there are two leaders, and only the fencing token can tell them apart.
 // Scenarios:   tests/scenarios/lease/
 #pragma once
 
@@ -62,8 +62,8 @@ struct LeaseOptions {
     }
     void validate(NodeId nodes) const;
 
-    /// Returns how long a holder relies on its lease, by its own clock. This is lease_ttl * (1 -
-    /// rho) / (1 + rho), rounded down.
+    /// Returns how long a holder relies on its lease, by its own clock. This is `lease_ttl` times
+    /// (1-rho)/(1+rho), rounded down, where rho is the assumed bound on clock drift.
     [[nodiscard]] Duration held() const;
 };
 
@@ -76,19 +76,22 @@ struct Lease {
         Instant asked_at;  ///< the sender's local time, which the manager only echoes
         EL_FIELDS(Ask, asked_at)
     };
-    /// The manager's answer to every Ask, which names the current holder. The request was granted
-    /// if the holder is the node that asked.
+    /// The manager answers every Ask by naming the current holder. The request was granted if the
+    /// holder is the node that asked.
     struct Answer {
-        Instant asked_at;         ///< copied from the Ask that this answers
-        NodeId holder = no_node;  ///< `no_node` while the manager waits after a crash
-        Epoch token = 0;          ///< the fencing number of the current or last lease
+        Instant asked_at;  ///< the timestamp of the Ask that this message answers
+        /// The current holder. It is `no_node` while a restarted manager waits for any old lease to
+        /// expire.
+        NodeId holder = no_node;
+        Epoch token = 0;  ///< the fencing token of the current or last lease
         EL_FIELDS(Answer, asked_at, holder, token)
     };
-    /// The holder has stopped acting as leader, and releases the lease with this fencing number.
+    /// Tells the manager that the holder has stopped acting as leader, and releases the lease with
+    /// this fencing token.
     struct Release {
         Epoch token = 0;
-        /// The holder's local time of the release. The manager ignores the release if it has seen a
-        /// later Ask.
+        /// The holder's local time at the release. The manager ignores the release if the holder
+        /// has since sent an Ask with a later timestamp.
         Instant given_back_at{};
         EL_FIELDS(Release, token, given_back_at)
     };
@@ -103,18 +106,24 @@ struct Lease {
     // --- state ---
     /// The manager's durable state. Members persist nothing.
     struct Disk {
-        Epoch token = 0;  ///< the last fencing number granted, persisted so that it is never reused
-        NodeId holder = no_node;  ///< the holder of that lease, stored only with `durable_grants`
+        /// The last fencing token that the manager has granted. It is persisted so that no token is
+        /// used twice.
+        Epoch token = 0;
+        /// The node that got the last lease. It is stored only if the option `durable_grants` is
+        /// on.
+        NodeId holder = no_node;
         EL_FIELDS(Disk, token, holder)
     };
     struct Memory {
         NodeId holder = no_node;  ///< the lease holder, as far as this node knows
-        Epoch token = 0;          ///< on a member, the highest fencing number that it has seen
+        Epoch token = 0;          ///< on a member, the highest fencing token that it has seen
         Instant until;            ///< the local time at which `holder`'s lease is considered over
         Instant since;            ///< a member ignores answers to requests sent before this time
-        bool waits = false;       ///< the restarted manager is waiting for any old lease to expire
-        Epoch given_back = 0;     ///< on a member, the number of the last lease that it released
-        Instant asked_at;         ///< on the manager, the timestamp in the holder's latest Ask
+        /// Whether the manager has restarted and is waiting for any old lease to expire.
+        bool waits = false;
+        /// On a member, the fencing token of the last lease that it released.
+        Epoch given_back = 0;
+        Instant asked_at;  ///< on the manager, the timestamp in the holder's latest Ask
         EL_FIELDS(Memory, holder, token, until, since, waits, given_back, asked_at)
     };
     using State = electionlab::State<Lease>;

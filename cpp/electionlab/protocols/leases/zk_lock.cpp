@@ -27,8 +27,9 @@ std::int64_t parse_integer(std::string_view digits) {
 }
 NodeId node_in(std::string_view data) { return static_cast<NodeId>(parse_integer(data)); }
 
-// Returns the lock znode's data. For kafka, "3 7" means node 3 in epoch 7. For yarn, it is only
-// "3", because the epoch is the lock's czxid.
+// Returns the data to store in the lock znode. For Kafka, this is the holder and the epoch, such as
+// "3 7" for node 3 in epoch 7. For YARN, it is only the holder, because the epoch is the id of the
+// transaction that created the znode.
 std::string lock_data(LockFlavour flavour, NodeId node, Epoch epoch) {
     const std::string name = std::to_string(node);
     return flavour == LockFlavour::kafka ? name + " " + std::to_string(epoch) : name;
@@ -143,8 +144,9 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    // The leader's session and lock have zxids 2 and 3. The other members' sessions follow in
-    // order.
+    // The service creates the leader's session and lock first, in transactions 2 and 3, and then
+    // the other members' sessions in order. A session's id is the number of the transaction that
+    // created it.
     const bool leads = ctx.self == ctx.initial_leader;
     const SessionId session =
         leads ? 2 : 3 + (ctx.self < ctx.initial_leader ? ctx.self : ctx.self - 1);
@@ -224,7 +226,8 @@ void ZkLock::on_command(State& s, const Context& ctx, const Command&, Effects& e
         effects.note("[has_no_lock] has no lock to release");
         return;
     }
-    m.acts = false;  // stop acting before the lock is released
+    // The leader must stop acting before it releases the lock.
+    m.acts = false;
     m.leader = no_node;
     m.resigns = true;
     m.next = first_resign_step(ctx.options.flavour);
@@ -273,14 +276,16 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
     Memory& m = s.memory;
     switch (h.kind) {
         case ClientEvent::Kind::opened:
-        // A request whose reply was lost may have taken the lock, so read it.
+        // Read the lock znode, because a request whose reply was lost may have taken the lock.
         case ClientEvent::Kind::reconnected:
             m.next = Step::read_lock;
             return;
         case ClientEvent::Kind::disconnected:
             m.asked = m.next = Step::nothing;
             m.fencing = no_node;
-            m.stands = false;  // `resigns` is kept, so a resignation continues after reconnecting
+            // `resigns` is deliberately not reset, so that a resignation continues after the node
+            // has reconnected.
+            m.stands = false;
             effects.cancel_timer(Timer::fence);
             if (m.acts && ctx.options.step_down_on_disconnect) {
                 work.notes.push_back(
@@ -304,7 +309,9 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             fresh.woken = m.woken;
             m = std::move(fresh);
             effects.cancel_timer(Timer::fence);
-            if (gave_up) {  // the node closed the session itself, so it waits before rejoining
+            if (gave_up) {
+                // The node closed the session itself to release the lock, so it waits before it
+                // rejoins.
                 effects.set_timer(Timer::rejoin, TimerSpec::fixed(ctx.options.rejoin_delay));
             } else {
                 SessionClient(m.client, ctx.options.sessions, work).open(s.disk.starts);
@@ -342,7 +349,8 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
             m.next = Step::take;
             return;
         case Step::take:
-            if (r.code != Code::ok) {  // another node took the lock first, so find out which
+            if (r.code != Code::ok) {
+                // Another node took the lock first, so read the lock to learn which node that is.
                 m.stands = false;
                 m.next = Step::read_lock;
                 return;
@@ -372,7 +380,9 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
             return;
         }
         case Step::write_crumb:
-            if (r.code != Code::ok) {  // another node wrote the breadcrumb, so the lock is lost
+            if (r.code != Code::ok) {
+                // Another node has written the breadcrumb znode, so this node must have lost the
+                // lock.
                 m.holds = m.stands = false;
                 m.next = Step::read_lock;
                 return;
@@ -383,7 +393,9 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         case Step::remove_crumb:
             m.next = Step::release;
             return;
-        case Step::release:  // only kafka gets here; the lock is deleted, so compete again
+        case Step::release:
+            // The lock has been deleted, so compete for it again. Only Kafka gets this reply,
+            // because YARN releases the lock by closing the session.
             m.resigns = m.holds = false;
             m.next = Step::read_lock;
             return;
@@ -395,7 +407,8 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
 void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEffects& work) {
     Memory& m = s.memory;
     const bool kafka = ctx.options.flavour == LockFlavour::kafka;
-    if (r.code == Code::no_node) {  // the lock is free
+    if (r.code == Code::no_node) {
+        // The lock znode does not exist, so try to take the lock.
         m.stands = true;
         m.acts = m.holds = m.resigns = false;
         m.leader = no_node;
@@ -404,7 +417,8 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
     }
     const Epoch epoch = epoch_of(ctx.options.flavour, r.data, r.stat->czxid);
     m.holds = r.stat->ephemeral_owner == m.client.session;
-    // The read was sent before the node resigned, or the release was lost, so release the lock now.
+    // The node has resigned but still holds the lock, so it releases the lock now. This happens if
+    // the read was sent before the resignation, or if the release was lost.
     if (m.holds && m.resigns) {
         m.next = first_resign_step(ctx.options.flavour);
         return;
@@ -412,16 +426,19 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
     if (!m.holds) {
         m.stands = m.acts = false;
         if (std::exchange(m.resigns, false)) {
-            m.next = Step::nothing;  // another node holds the lock, so there is nothing to release
+            // Another session holds the lock, so this node has nothing to release.
+            m.next = Step::nothing;
         }
-        // A lock with this node's id is left over from an earlier session, so it names no leader.
+        // If the lock contains this node's own id, it is left over from an earlier session, so
+        // there is no leader.
         m.leader = node_in(r.data) == ctx.self ? no_node : node_in(r.data);
         m.epoch = epoch;
         return;
     }
     m.lock_epoch = epoch;
     if (m.acts) {
-        return;  // the node already leads, and read the lock only to watch it
+        // The node already leads, and it read the lock only to set a watch.
+        return;
     }
     if (kafka) {
         become_leader(s, ctx, work);
@@ -439,7 +456,8 @@ void ZkLock::become_leader(State& s, const Context& ctx, ClientEffects& work) {
     m.leader = ctx.self;
     m.epoch = m.lock_epoch;
     if (!m.client.watches_path(lock_of(ctx.options.flavour))) {
-        m.next = Step::read_lock;  // read the lock to set a watch on it
+        // Read the lock znode in order to set a watch on it.
+        m.next = Step::read_lock;
     }
 }
 

@@ -1,5 +1,6 @@
-// A lock znode: all nodes race to create it, the winner leads, and the others watch it. Kafka's
-// controller and YARN's active ResourceManager were elected this way.
+// Election by a ZooKeeper lock. All nodes race to create the same znode, the winner leads, and the
+// others watch the znode. Kafka's controller and YARN's active ResourceManager were elected this
+// way.
 //
 // Source:      Hunt et al., USENIX ATC 2010, section 2.4 (simple locks); Apache Kafka before KRaft:
 //              KafkaController.elect and
@@ -40,10 +41,10 @@ namespace electionlab {
 
 enum class LockFlavour : std::uint8_t {
     kafka,  ///< taking the lock also increments an epoch znode
-    yarn,   ///< a breadcrumb znode names the previous leader, which is fenced first
+    yarn,   ///< a "breadcrumb" znode names the previous leader, which the new leader fences first
 };
 
-/// The new holder's reaction if the previous leader does not answer its Fence.
+/// What the new holder of the lock does if the previous leader does not answer its Fence message.
 enum class Unfenced : std::uint8_t { goes_on, gives_up };
 
 struct ZkLockOptions {
@@ -83,7 +84,8 @@ struct ZkLock {
     using Options = ZkLockOptions;
 
     // --- messages, in addition to the service's ---
-    /// Tells the previous leader to stop acting. `epoch` is the czxid of the sender's lock znode.
+    /// Tells the previous leader to stop acting. `epoch` is the id of the transaction that created
+    /// the sender's lock znode (its czxid).
     struct Fence {
         Epoch epoch = 0;
         EL_FIELDS(Fence, epoch)
@@ -104,36 +106,42 @@ struct ZkLock {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;         ///< how often this member has started
-        coordination::Database service;  ///< used only by the service
+        std::int64_t starts = 0;  ///< how often this member has started
+        /// The durable state of the coordination service. Members do not use it.
+        coordination::Database service;
         EL_FIELDS(Disk, starts, service)
     };
     /// The requests that a member sends to the service.
     enum class Step : std::uint8_t {
         nothing,
-        read_lock,     ///< read and watch the lock, to learn who leads
-        read_epoch,    ///< kafka: read the epoch znode
-        take,          ///< create the lock
-        read_crumb,    ///< yarn: read the breadcrumb, which names the previous leader
-        write_crumb,   ///< yarn: write this node's id to the breadcrumb
-        remove_crumb,  ///< yarn: delete the breadcrumb when resigning
-        release,       ///< delete the lock (kafka) or close the session (yarn)
+        read_lock,     ///< read and watch the lock znode, to learn who leads
+        read_epoch,    ///< read the epoch znode (Kafka only)
+        take,          ///< create the lock znode
+        read_crumb,    ///< read the znode that names the previous leader (YARN's "breadcrumb")
+        write_crumb,   ///< write this node's id to the breadcrumb znode (YARN only)
+        remove_crumb,  ///< delete the breadcrumb znode when resigning (YARN only)
+        release,       ///< give up the lock by deleting it (Kafka) or closing the session (YARN)
     };
     struct Memory {
-        coordination::Desk desk;      ///< used only by the service
-        coordination::Client client;  ///< this and all later fields are used only by members
-        Step asked = Step::nothing;   ///< the request in flight
-        Step next = Step::nothing;    ///< the request to send once `asked` is answered
-        /// the epoch of the lock it holds, or the one it read before taking it
+        /// The volatile state of the coordination service. Members do not use it.
+        coordination::Desk desk;
+        /// The member's session with the service. Only members use this field and those below.
+        coordination::Client client;
+        Step asked = Step::nothing;  ///< the request in flight
+        Step next = Step::nothing;   ///< the request to send once `asked` is answered
+        /// The epoch of the lock that this node holds. With Kafka, while the node is taking the
+        /// lock, this is the previous epoch as read from the epoch znode.
         Epoch lock_epoch = 0;
-        /// The version of the epoch znode (kafka) or the breadcrumb (yarn), or -1 if there is none.
+        /// The version of the znode that the next write must match. That znode is the epoch znode
+        /// for Kafka, and the breadcrumb for YARN. The version is -1 if the znode does not exist.
         std::int64_t version = 0;
-        bool holds = false;        ///< this node holds the lock
-        NodeId fencing = no_node;  ///< yarn: the node whose answer to Fence is pending
+        bool holds = false;  ///< whether this node holds the lock
+        /// With YARN, the previous leader whose answer to Fence this node is waiting for.
+        NodeId fencing = no_node;
         bool resigns = false;
-        bool acts = false;  ///< this node acts as leader
-        /// This node is a candidate, because the lock is free or the node holds it but does not act
-        /// yet.
+        bool acts = false;  ///< whether this node acts as leader
+        /// Whether this node is a candidate. It is one if the lock is free, or if it holds the lock
+        /// but does not act as leader yet.
         bool stands = false;
         NodeId leader = no_node;
         Epoch epoch = 0;         ///< the epoch of the known leader

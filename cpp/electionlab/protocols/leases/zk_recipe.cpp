@@ -14,8 +14,9 @@ namespace {
 
 const std::string election = "/election";
 
-// Returns the prefix of a znode's name. In "3.1.2-n_0000000007", the prefix means node 3, its first
-// start and its second znode. The service appends the sequence number 7.
+// Returns the unique prefix of a znode's name, to which the service appends a sequence number. For
+// example, "3.1.2-n_0000000007" is the second znode that node 3 created after its first start, and
+// has the sequence number 7.
 std::string guid_of(NodeId node, std::int64_t life, std::int64_t attempt) {
     return std::to_string(node) + "." + std::to_string(life) + "." + std::to_string(attempt) +
            "-n_";
@@ -33,11 +34,11 @@ std::int64_t number_of(std::string_view name) {
 NodeId node_of(std::string_view name) { return static_cast<NodeId>(parse_integer(name)); }
 std::string path_of(const std::string& name) { return election + "/" + name; }
 
-// A znode's sequence number and its index in a listing.
+// A znode's sequence number, and the znode's index in the list of names that getChildren returned.
 using Place = std::pair<std::int64_t, std::size_t>;
 
-// Sorts a listing by sequence number. The result is cached, because all members of a large cluster
-// get the same listing.
+// Sorts a list of znode names by their sequence numbers. The result is cached, because all members
+// of a large cluster get the same list.
 const std::vector<Place>& in_order(const SharedList<std::string>& names) {
     static thread_local ListCache<std::string, std::vector<Place>> last;
     return last.of(names, [](const SharedList<std::string>& all) {
@@ -50,8 +51,8 @@ const std::vector<Place>& in_order(const SharedList<std::string>& names) {
     });
 }
 
-// With an initial leader, the queue starts with that leader, and the others follow in ascending
-// order.
+// Returns a node's position in the queue of znodes at the start of a run. The initial leader comes
+// first, and the other nodes follow in ascending order.
 std::int64_t place_in_queue(NodeId node, NodeId leader) {
     return node == leader ? 0 : node < leader ? node : node - 1;
 }
@@ -225,7 +226,8 @@ void ZkRecipe::on_command(State& s, const Context& ctx, const Command&, Effects&
         return;
     }
     s.memory.resigning = true;
-    s.memory.acts = false;  // stop acting before the znode is deleted
+    // A leader must stop acting before its znode is deleted.
+    s.memory.acts = false;
     s.memory.leader = no_node;
     ClientEffects work;
     handle(s, ctx, work);
@@ -247,10 +249,12 @@ void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& 
                                ClientEffects& work) {
     Memory& m = s.memory;
     switch (h.kind) {
-        case ClientEvent::Kind::opened:  // step 1 of the recipe: create a new znode
+        case ClientEvent::Kind::opened:
+            // Each new session creates a new znode, which is step 1 of the recipe.
             ++m.attempts;
             return;
-        // List the znodes, because they may have changed and a pending create may have succeeded.
+        // After a reconnection, list the znodes, because they may have changed and a pending create
+        // may have succeeded.
         case ClientEvent::Kind::reconnected:
             m.must_list = true;
             return;
@@ -301,13 +305,15 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
     switch (std::exchange(s.memory.asked, Asked::nothing)) {
         case Asked::create:
             s.memory.own = m.path.substr(election.size() + 1);
-            s.memory.must_list = true;  // step 2 of the recipe: list the znodes
+            // The node has its znode, so it lists all znodes next, which is step 2 of the recipe.
+            s.memory.must_list = true;
             return;
         case Asked::list:
             return on_listing(s, ctx, m.children, work);
         case Asked::exists:
             s.memory.to_watch.clear();
-            // The znode may have been deleted between the listing and exists().
+            // The znode to watch may have been deleted before exists() reached the service. No
+            // watch would ever fire then, so list the znodes again.
             if (m.code == Code::no_node &&
                 !ctx.options.mutations.has(ZkRecipeMutation::no_recheck_after_exists)) {
                 work.notes.push_back(
@@ -346,8 +352,8 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
              number_of(*own)});
         m.own = *own;
     } else if (own == names.end()) {
-        // The znode is not created yet, or it was deleted, for example by this node's own
-        // resignation.
+        // This node's znode is not in the list. Either it has not been created yet, or it was
+        // deleted, for example because the node resigned.
         m.own.clear();
         if (m.resigning) {
             m.resigning = false;
@@ -364,7 +370,8 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     const std::vector<Place>& queue = in_order(names);
     const std::string& smallest = names[queue.front().second];
     m.epoch = number_of(smallest) + 1;
-    // If the smallest znode has this node's id, it may be left over from an earlier session.
+    // A znode with this node's id may be left over from an earlier session, so the id alone does
+    // not make this node the leader.
     m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);
     if (m.own.empty() || m.resigning) {
         return;

@@ -1,5 +1,5 @@
-// ZooKeeper's election recipe: each node creates a numbered ephemeral znode and watches the one
-// before its own. The node with the smallest number leads.
+// ZooKeeper's election recipe: each node creates a numbered ephemeral znode, and watches the znode
+// with the next lower number. The node with the smallest number leads.
 //
 // Source:      "ZooKeeper Recipes and Solutions", section Leader Election, with the notes of
 //              section Locks on exists() and on the guid; Hunt et al., USENIX ATC 2010, section 2.4
@@ -40,15 +40,17 @@ namespace electionlab {
 
 /// Which znode a waiting member watches.
 enum class WatchedZnode : std::uint8_t {
-    predecessor,  ///< as in the recipe, so a leader's death wakes one member
-    leader,       ///< a leader's death wakes all members (the herd effect)
+    /// The znode just before the member's own, as in the recipe. A leader's death then wakes only
+    /// one member.
+    predecessor,
+    leader,  ///< The leader's znode. A leader's death then wakes all members (the herd effect).
 };
 
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
+/// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class ZkRecipeMutation : std::uint8_t {
-    trusts_old_node,          ///< bug: mistakes a znode of its earlier session for its current one
-    no_recheck_after_exists,  ///< bug: waits for a znode that exists() did not find
-    forgets_its_node,         ///< bug: creates a second znode after a broken connection
+    trusts_old_node,  ///< bug: a member takes a znode of its earlier session for its current one
+    no_recheck_after_exists,  ///< bug: a member waits for a znode that exists() did not find
+    forgets_its_node,         ///< bug: a member creates a second znode after a broken connection
 };
 
 struct ZkRecipeOptions {
@@ -97,29 +99,35 @@ struct ZkRecipe {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;         ///< how often this member has started
-        coordination::Database service;  ///< used only by the service
+        std::int64_t starts = 0;  ///< how often this member has started
+        /// The durable state of the coordination service. Members do not use it.
+        coordination::Database service;
         EL_FIELDS(Disk, starts, service)
     };
     /// The request in flight.
     enum class Asked : std::uint8_t { nothing, create, list, exists, remove };
     struct Memory {
-        coordination::Desk desk;      ///< used only by the service
-        coordination::Client client;  ///< this and all later fields are used only by members
-        /// Counts the znodes that this node has set out to create since it started. It is part of
-        /// the guid.
+        /// The volatile state of the coordination service. Members do not use it.
+        coordination::Desk desk;
+        /// The member's session with the service. Only members use this field and those below.
+        coordination::Client client;
+        /// Counts the znodes that this node has tried to create since it started. The count is part
+        /// of the unique prefix (guid) by which the node recognises its znode.
         std::int64_t attempts = 0;
-        std::string own;  ///< the name of its znode, once it knows it
+        std::string own;  ///< the name of this node's znode, or empty until the node knows the name
         Asked asked = Asked::nothing;
         bool must_list = false;
         bool resigning = false;
         std::string to_watch;  ///< the znode to watch with the next exists() call
-        bool acts = false;     ///< this node acts as leader
-        /// the leader's znode is gone, and this node checks whether it is next
+        bool acts = false;     ///< whether this node acts as leader
+        /// Whether this node is a candidate. It is one while it checks whether it is next in line,
+        /// after the leader's znode was deleted.
         bool stands = false;
-        NodeId leader = no_node;  ///< the owner of the smallest znode in the last listing
-        Epoch epoch = 0;          ///< that znode's sequence number plus 1
-        std::int64_t woken = 0;   ///< how many watch events this node has received
+        /// The owner of the znode with the smallest number, as of the last time that this node
+        /// listed the znodes.
+        NodeId leader = no_node;
+        Epoch epoch = 0;         ///< the sequence number of the leader's znode, plus 1
+        std::int64_t woken = 0;  ///< how many watch events this node has received
         EL_FIELDS(Memory, desk, client, attempts, own, asked, must_list, resigning, to_watch, acts,
                   stands, leader, epoch, woken)
     };
