@@ -87,7 +87,8 @@ void SessionOptions::validate() const {
 // --- the tree ------------------------------------------------------------------------------------
 
 Stat Znode::stat() const {
-    // cversion counts creations plus deletions of children, and deletions = creates - children.
+    // cversion counts both creations and deletions of children. The number of deletions is `creates
+    // - children`, so the sum is `2 * creates - children`.
     return {czxid, mzxid, pzxid, version, 2 * creates - children, owner, children};
 }
 
@@ -227,7 +228,8 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
         }
         db_ = std::move(after);
     }
-    if (!changes.empty()) {  // a failed or check-only transaction uses no zxid
+    // A transaction that failed or only checked versions has changed nothing, so it uses no zxid.
+    if (!changes.empty()) {
         db_.zxid = zxid;
         work_.persist = true;
         fire(changes);
@@ -377,7 +379,9 @@ void Service::on(NodeId client, const Connect& m) {
         return;
     }
     if (m.connection <= c->number) {
-        return;  // a duplicate, or a later attempt has already arrived
+        // Ignore this Connect, because it is a duplicate or a later connection attempt has already
+        // arrived.
+        return;
     }
     *c = {.session = session,
           .number = m.connection,
@@ -387,8 +391,8 @@ void Service::on(NodeId client, const Connect& m) {
     restore_watches(*c, m);
 }
 
-// Returns the connection of a request and renews its session. If the connection is stale, tells the
-// client and returns null.
+// Returns the connection to which a request belongs, and renews the request's session. If that
+// connection is stale, this sends the client ConnectionClosed and returns null.
 Connection* Service::connection_of(NodeId client, const Call& call) {
     Connection* const c = find(call.session);
     if (c == nullptr || call.connection != c->number) {
@@ -410,7 +414,8 @@ template <class RequestType>
 void Service::on(NodeId client, const RequestType& m) {
     Connection* c = connection_of(client, m.call);
     if (c == nullptr || m.call.xid != c->taken + 1) {
-        // The connection is stale, the request is a duplicate, or an earlier one is missing.
+        // Drop the request, because its connection is stale, it is a duplicate, or an earlier
+        // request is missing.
         return;
     }
     c->taken = m.call.xid;
@@ -502,7 +507,8 @@ void SessionClient::open(std::int64_t life) {
     const std::int64_t connection = c_.connection;
     c_ = {};
     c_.life = life;
-    c_.connection = connection;  // connection numbers keep growing across sessions
+    // Keep the connection counter, so that the new session does not reuse a connection number.
+    c_.connection = connection;
     connect();
 }
 
@@ -561,7 +567,8 @@ void SessionClient::ask(Request request) {
             work_.sends.emplace_back(std::move(m));
         },
         request);
-    work_.ping = options_.ping_timer();  // a request renews the session as a ping does
+    // A request renews the session just as a ping does, so the next ping can wait.
+    work_.ping = options_.ping_timer();
 }
 
 void SessionClient::ping_due() {
@@ -632,7 +639,8 @@ void SessionClient::on(const Pong& m) {
 void SessionClient::enqueue(Early message, SessionId session, std::int64_t connection) {
     if (c_.link == ClientState::none || session != c_.session || connection != c_.connection ||
         message.order <= c_.received) {
-        return;  // the message is a duplicate, or belongs to an earlier connection
+        // Drop the message, because it is a duplicate or belongs to an earlier connection.
+        return;
     }
     const auto place =
         std::lower_bound(c_.early.begin(), c_.early.end(), message.order,

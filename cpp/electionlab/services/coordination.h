@@ -22,10 +22,10 @@
 //              A client's count of starts replaces its TCP port, so that a message from before a
 //              restart is never mistaken for a current one.
 //
-// A protocol that uses this service keeps `Database` on its disk, and `Desk` and `Client` in its
-// memory. It needs the messages below and the timers `tick`, `ping` and `silence`. The service and
-// the client record their effects in `ServiceEffects` and `ClientEffects`, and `apply_effects`
-// performs them.
+// A protocol that uses this service keeps a `Database` on its disk. In its memory, it keeps a
+// `Desk` (the service's volatile state) and a `Client`. The protocol needs the messages below and
+// the timers `tick`, `ping` and `silence`. The service and the client record their effects in
+// `ServiceEffects` and `ClientEffects`, and `apply_effects` performs those effects.
 #pragma once
 
 #include <cstdint>
@@ -60,9 +60,10 @@ enum class Code : std::uint8_t {
 
 enum class EventType : std::uint8_t { created, deleted, data_changed, children_changed };
 
-/// The kind of change that a watch waits for. getData sets a `data` watch, and getChildren a
-/// `children` watch. exists sets `data` if the znode exists, and otherwise `existence`. These two
-/// fire on the same events, and differ only when they are restored after a reconnection.
+/// The kind of change that a watch waits for. getData() sets a `data` watch, and getChildren() sets
+/// a `children` watch. exists() sets a `data` watch if the znode exists, and otherwise an
+/// `existence` watch. `data` and `existence` watches fire on the same events, and differ only when
+/// they are restored after a reconnection.
 enum class WatchKind : std::uint8_t { data, existence, children };
 
 struct Watch {
@@ -74,10 +75,10 @@ struct Watch {
 /// A znode's metadata, as returned by exists and getData.
 struct Stat {
     Zxid czxid = 0;             ///< the transaction that created the znode
-    Zxid mzxid = 0;             ///< the transaction that last changed its data
-    Zxid pzxid = 0;             ///< the transaction that last changed its children
-    std::int64_t version = 0;   ///< how often its data has changed
-    std::int64_t cversion = 0;  ///< how often its children have changed
+    Zxid mzxid = 0;             ///< the transaction that last changed the znode's data
+    Zxid pzxid = 0;             ///< the transaction that last changed the znode's children
+    std::int64_t version = 0;   ///< how often the znode's data has changed
+    std::int64_t cversion = 0;  ///< how often the znode's children have changed
     SessionId ephemeral_owner = 0;
     std::int64_t num_children = 0;
     EL_FIELDS(Stat, czxid, mzxid, pzxid, version, cversion, ephemeral_owner, num_children)
@@ -89,9 +90,11 @@ struct Stat {
 struct Connect {
     SessionId session = 0;
     std::int64_t life = 0;        ///< how often the client has started
-    std::int64_t connection = 0;  ///< counts the connection attempts since the client started
+    std::int64_t connection = 0;  ///< the number of connection attempts since the client started
     Zxid last_zxid = 0;           ///< the latest zxid that the client has seen
-    std::vector<Watch> watches;   ///< watches to restore, or to fire if they missed a change
+    /// The client's watches. The service sets each one again, or fires it if its znode has changed
+    /// in the meantime.
+    std::vector<Watch> watches;
     EL_FIELDS(Connect, session, life, connection, last_zxid, watches)
 };
 
@@ -103,7 +106,8 @@ struct Call {
     EL_FIELDS(Call, session, connection, xid)
 };
 
-/// A client's heartbeat. `call.xid` repeats the xid of its last request.
+/// A client's heartbeat. `call.xid` repeats the sequence number of the client's last request, so
+/// that the service can tell whether a request was lost.
 struct Ping {
     Call call;
     EL_FIELDS(Ping, call)
@@ -185,8 +189,8 @@ struct Expired {
     SessionId session = 0;
     EL_FIELDS(Expired, session)
 };
-/// Tells a client that its connection is closed, for example because a newer one has replaced it or
-/// the service has restarted.
+/// Tells a client that its connection is closed, for example because a newer connection has
+/// replaced it or the service has restarted.
 struct ConnectionClosed {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -196,21 +200,24 @@ struct ConnectionClosed {
 struct Pong {
     SessionId session = 0;
     std::int64_t connection = 0;
-    bool complete = false;  ///< every request up to the ping's xid has arrived
+    /// Whether the service has received every request that the client sent before the ping.
+    bool complete = false;
     std::int64_t sent = 0;  ///< how many replies and events the service has sent
     EL_FIELDS(Pong, session, connection, complete, sent)
 };
-/// The answer to a request. Replies and watch events share the sequence number `order`, and the
-/// client delivers them in that order.
+/// The answer to a request. Replies and watch events are numbered in one sequence, `order`, and the
+/// client passes them on to the protocol in that order.
 struct Reply {
     SessionId session = 0;
     std::int64_t connection = 0;
     std::int64_t order = 0;
     std::int64_t xid = 0;
-    Zxid zxid = 0;  ///< the service's latest transaction
+    Zxid zxid = 0;  ///< the id of the service's latest transaction
     Code code = Code::ok;
-    std::string path;          ///< for create, the new path, including any sequence number
-    std::optional<Stat> stat;  ///< set by create, setData, exists and getData
+    /// In a reply to Create, the path of the new znode, including any sequence number.
+    std::string path;
+    /// The znode's metadata, in a reply to Create, SetData, Exists or GetData.
+    std::optional<Stat> stat;
     std::string data;
     SharedList<std::string> children;  ///< the children's names in ascending order
     EL_FIELDS(Reply, session, connection, order, xid, zxid, code, path, stat, data, children)
@@ -219,7 +226,7 @@ struct WatchEvent {
     SessionId session = 0;
     std::int64_t connection = 0;
     std::int64_t order = 0;
-    Zxid zxid = 0;  ///< the service's latest transaction
+    Zxid zxid = 0;  ///< the id of the service's latest transaction
     EventType type = EventType::created;
     std::string path;
     EL_FIELDS(WatchEvent, session, connection, order, zxid, type, path)
@@ -276,12 +283,12 @@ struct SessionOptions {
     void validate() const;
 
     /// Returns after how many ticks a silent session expires. One tick is added to the timeout,
-    /// because the next tick may come immediately.
+    /// because the first tick may come immediately after the client's last message.
     [[nodiscard]] std::int64_t session_ticks() const {
         return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
     }
     /// ZooKeeper's client drops a connection that has been silent for 2/3 of the session timeout.
-    /// It pings twice within that time.
+    /// The client pings twice within that time.
     [[nodiscard]] Duration read_timeout() const { return {session_timeout.ns * 2 / 3}; }
     [[nodiscard]] TimerSpec ping_timer() const {
         return ping_interval.max.ns > 0 ? TimerSpec::between(ping_interval)
@@ -335,9 +342,11 @@ Database make_database(const std::vector<std::pair<std::string, std::string>>& p
 /// The service's state for one session's connection. It is lost in a crash.
 struct Connection {
     SessionId session = 0;
-    std::int64_t number = 0;  ///< the connection's number, or 0 if none since the service started
-    std::int64_t taken = 0;   ///< the xid of the last request handled
-    std::int64_t sent = 0;    ///< the sequence number of the last reply or event sent
+    /// The number of the client's current connection, or 0 if the client has not connected since
+    /// the service started.
+    std::int64_t number = 0;
+    std::int64_t taken = 0;       ///< the sequence number (xid) of the last request handled
+    std::int64_t sent = 0;        ///< the sequence number of the last reply or event sent
     std::int64_t ticks_left = 0;  ///< the ticks until the session expires
     std::vector<Watch> watches;
     EL_FIELDS(Connection, session, number, taken, sent, ticks_left, watches)
@@ -410,8 +419,8 @@ class Service {
 
 // --- the client ----------------------------------------------------------------------------------
 
-/// The state of a client's session, as in ZooKeeper's handle. It may alternate between `connecting`
-/// and `connected`, and ends only when the service sends Expired.
+/// The state of a client's session, as in ZooKeeper's client library. A session may alternate
+/// between `connecting` and `connected`, and ends only when the service sends Expired.
 enum class ClientState : std::uint8_t { none, connecting, connected };
 
 /// A reply or watch event that is buffered until all earlier ones have arrived.
@@ -426,11 +435,12 @@ struct Client {
     ClientState link = ClientState::none;
     SessionId session = 0;
     std::int64_t life = 0;
-    std::int64_t connection = 0;       ///< the number of the latest connection attempt
-    std::int64_t xid = 0;              ///< the xid of the last request on this connection
-    bool waiting = false;              ///< the last request has no reply yet
-    std::optional<Watch> asked_watch;  ///< the watch that the pending request sets
-    std::int64_t received = 0;         ///< the sequence number of the last reply or event delivered
+    std::int64_t connection = 0;  ///< the number of the latest connection attempt
+    std::int64_t xid = 0;         ///< the sequence number of the last request on this connection
+    bool waiting = false;         ///< whether the last request is still unanswered
+    /// The watch that the unanswered request asks the service to set, if any.
+    std::optional<Watch> asked_watch;
+    std::int64_t received = 0;  ///< the sequence number of the last reply or event delivered
     Zxid last_zxid = 0;
     std::vector<Watch> watches;  ///< the watches that are set and have not fired
     std::vector<Early> early;    ///< messages that arrived out of order, sorted by `order`
@@ -446,7 +456,7 @@ struct ClientEvent {
     enum class Kind : std::uint8_t {
         opened,        ///< a new session was opened
         reconnected,   ///< the client has reconnected to the same session
-        disconnected,  ///< the connection is lost, and a pending request may have been executed
+        disconnected,  ///< the connection is lost, so the outcome of any pending request is unknown
         expired,       ///< the session has ended, and its ephemeral znodes are deleted
         reply,
         event,
@@ -460,13 +470,14 @@ struct ClientEffects {
     std::vector<ToService> sends;
     std::vector<ClientEvent> events;
     std::vector<Note> notes;
-    std::optional<TimerSpec> ping;     ///< if present, restarts the ping timer
-    std::optional<TimerSpec> silence;  ///< if present, restarts the silence timer
+    std::optional<TimerSpec> ping;  ///< If this has a value, the ping timer is restarted with it.
+    /// If this has a value, the timer that detects a silent service is restarted with it.
+    std::optional<TimerSpec> silence;
     bool cancel_ping = false;
     bool cancel_silence = false;
 };
 
-/// The client's logic, which operates on a `Client` state.
+/// The logic of a ZooKeeper client. Its state is kept separately, in a `Client`.
 class SessionClient {
  public:
     SessionClient(Client& client, const SessionOptions& options, ClientEffects& work)
@@ -480,8 +491,9 @@ class SessionClient {
     void ask(Request request);
     void receive(const ToClient& message);
     void ping_due();
-    /// Handles the silence timer. It fires when a connection has been silent for 2/3 of the session
-    /// timeout, or a connection attempt for `connect_timeout`.
+    /// Handles the expiry of the silence timer. That timer expires when the service has been silent
+    /// for 2/3 of the session timeout, or when a connection attempt has gone unanswered for
+    /// `connect_timeout`.
     void silence();
 
  private:

@@ -40,7 +40,8 @@ std::vector<KeyValue> Store::range(const Range& asked) const {
             found.push_back(kv);
         }
     }
-    // The order has no ties, because a transaction here creates at most one key.
+    // No two keys have the same create revision, because a transaction here creates at most one
+    // key. The sort order is therefore deterministic.
     std::sort(found.begin(), found.end(), [&](const KeyValue& a, const KeyValue& b) {
         return asked.order == Order::first_created ? a.create_revision < b.create_revision
                                                    : a.create_revision > b.create_revision;

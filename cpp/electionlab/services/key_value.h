@@ -37,7 +37,8 @@ struct KeyValue {
     std::int64_t value = 0;
     Revision create_revision = 0;
     Revision mod_revision = 0;
-    std::int64_t version = 0;  ///< 1 at creation, and incremented by every put
+    /// The key's version, which is 1 at creation and increases with every put.
+    std::int64_t version = 0;
     LeaseId lease = no_lease;
     EL_FIELDS(KeyValue, key, value, create_revision, mod_revision, version, lease)
 };
@@ -86,8 +87,9 @@ struct Range {
     std::int64_t request = 0;
     std::string prefix;
     Order order = Order::first_created;
-    Revision max_create_revision = 0;  ///< 0 means no upper bound
-    std::int64_t limit = 0;            ///< the maximum number of keys, or 0 for all
+    /// Only keys created at or before this revision are returned. With 0, there is no such limit.
+    Revision max_create_revision = 0;
+    std::int64_t limit = 0;  ///< the maximum number of keys, or 0 for all
     EL_FIELDS(Range, request, prefix, order, max_create_revision, limit)
 };
 struct RangeReply {
@@ -98,8 +100,8 @@ struct RangeReply {
 };
 
 enum class Then : std::uint8_t { put, erase };
-/// A transaction that puts or deletes the key if its create revision equals `create_revision`, and
-/// otherwise reads the key. A missing key has create revision 0.
+/// A conditional write. If the key's create revision equals `create_revision`, the transaction puts
+/// or deletes the key, and otherwise it only reads the key. A missing key has create revision 0.
 struct Txn {
     std::int64_t request = 0;
     std::string key;
@@ -113,12 +115,13 @@ struct TxnReply {
     std::int64_t request = 0;
     Revision revision = 0;
     bool succeeded = false;
-    bool lease_not_found = false;  ///< the put failed because its lease does not exist
+    bool lease_not_found = false;  ///< whether the put failed because its lease does not exist
     std::optional<KeyValue> kv;    ///< the existing key, if the comparison failed
     EL_FIELDS(TxnReply, request, revision, succeeded, lease_not_found, kv)
 };
 
-/// Creates or replaces one of the client's watches. It reports all events from `start_revision` on.
+/// Creates or replaces one of the client's watches. The watch reports all events from
+/// `start_revision` on.
 struct WatchCreate {
     std::int64_t request = 0;
     std::int64_t watch = 0;
@@ -133,8 +136,10 @@ struct WatchCancel {
 };
 struct WatchReply {
     std::int64_t watch = 0;
-    std::string key;         ///< the watched key or prefix
-    bool compacted = false;  ///< the start revision was compacted, so the watch is cancelled
+    std::string key;  ///< the watched key or prefix
+    /// Whether the watch is cancelled because the events at its start revision have been compacted
+    /// away.
+    bool compacted = false;
     std::vector<KeyEvent> events;
     EL_FIELDS(WatchReply, watch, key, compacted, events)
 };
@@ -149,7 +154,8 @@ struct GrantedLease {
 
 /// The service's durable state.
 struct Store {
-    Revision revision = 1;  ///< an empty store has revision 1, as in etcd
+    /// The store's current revision. As in etcd, an empty store has revision 1.
+    Revision revision = 1;
     Revision compacted = 0;
     LeaseId last_lease = no_lease;
     std::vector<KeyValue> keys;        ///< sorted by key
@@ -200,7 +206,8 @@ struct Connection {
 
 /// The service's volatile state, which is lost in a crash.
 struct Service {
-    /// The local time at which the service started. Its polls for expired leases count from here.
+    /// The local time at which the service started. The periodic checks for expired leases are
+    /// timed from this moment.
     Instant started;
     std::vector<Watch> watches;
     std::vector<Expiry> expiries;
@@ -212,16 +219,16 @@ struct Service {
     /// Sets the time at which the lease expires unless it is renewed again.
     void renew(LeaseId id, Instant ends);
     void drop(LeaseId id);
-    /// Gives every lease its full TTL plus `extend`, as etcd's lessor does when it becomes primary.
+    /// Gives every lease its full TTL plus `extend`, as etcd does when a server becomes leader.
     void promote(const Store& store, Instant now, Duration extend);
     /// Returns the leases that have expired by `now`.
     [[nodiscard]] std::vector<LeaseId> expired(Instant now) const;
-    /// Returns the time of the next poll that will find an expired lease, or `never` if there are
-    /// no leases.
+    /// Returns when the service's periodic check, which runs every `interval`, will next find an
+    /// expired lease. Returns `never` if there are no leases.
     [[nodiscard]] Instant next_poll(Duration interval) const;
 
-    /// Creates a watch and sends the events that it has missed, unless the client has a newer watch
-    /// with the same id.
+    /// Creates a watch, and sends the client the events since the watch's start revision. Does
+    /// nothing if the client already has a newer watch with the same id.
     template <class Effects>
     void watch(const Store& store, NodeId client, const WatchCreate& asked, Effects& effects) {
         if (!replace_watch(client, asked)) {
@@ -236,7 +243,7 @@ struct Service {
         notify(store, watches.back(), effects);
     }
     void cancel(NodeId client, std::int64_t watch);
-    /// Sends every watch the events that it has not received yet.
+    /// For every watch, sends its client the events that have not been reported yet.
     template <class Effects>
     void notify(const Store& store, Effects& effects) {
         for (Watch& watch : watches) {

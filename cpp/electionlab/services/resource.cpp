@@ -9,7 +9,8 @@ TakeOverReply Resource::take_over(NodeId from, const TakeOver& request) {
         ++refused;
         return {request.token, false, 0, next_job};
     }
-    // A leader may repeat its request because the reply was lost. That is not a new takeover.
+    // A leader may repeat its request because the reply was lost. A repeated request does not count
+    // as a new takeover.
     if (owner != from || owner_token != request.token) {
         owner = from;
         owner_token = request.token;
@@ -28,7 +29,8 @@ WriteReply Resource::write(const Write& write) {
     const auto age = static_cast<std::size_t>(next_job - 1 - write.job);
     const bool known = write.job < next_job && age < done_by.size();
     if (known ? done_by[age] == write.takeover : write.job < next_job && !old) {
-        return {write.takeover, write.job, true, next_job};  // a duplicate of an accepted write
+        // This is a duplicate of an accepted write, so acknowledge it without counting it again.
+        return {write.takeover, write.job, true, next_job};
     }
     ++accepted;
     stale += old ? 1 : 0;

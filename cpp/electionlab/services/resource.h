@@ -1,5 +1,6 @@
 // A shared resource that leaders write to, such as storage, a scheduler's job list or a primary's
-// log. It makes split brain visible, as work that is done twice or overwritten.
+// log. The resource makes split brain visible, because two leaders do the same work twice or
+// overwrite each other's results.
 //
 // Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, for writes that a lease must
 //              cover; Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers,
@@ -25,9 +26,13 @@ namespace electionlab {
 
 /// The check that the resource makes before it accepts a request.
 enum class Fencing : std::uint8_t {
-    none,      ///< no check, so every request is accepted
-    token,     ///< the leader's epoch, as a fencing token, must be the highest seen so far
-    takeover,  ///< a write must carry the number that the resource gave to the latest takeover
+    none,  ///< no check, so every request is accepted
+    /// The request's fencing token, which is the leader's epoch, must be at least the highest token
+    /// seen so far.
+    token,
+    /// The resource numbers each takeover by a new leader, and a write must carry the latest
+    /// number.
+    takeover,
 };
 
 struct WorkOptions {
@@ -98,14 +103,19 @@ struct Resource {
     Epoch highest_token = 0;
     NodeId owner = no_node;  ///< the node that took over last
     Epoch owner_token = 0;
-    std::int64_t takeovers = 0;  ///< counts the takeovers, and so is the number of the latest
-    std::int64_t next_job = 1;   ///< the first job that no leader has done
-    std::int64_t accepted = 0;   ///< the number of accepted writes
-    std::int64_t refused = 0;    ///< the number of refused writes and takeovers
-    std::int64_t stale = 0;      ///< writes accepted from a leader that had been replaced
-    std::int64_t repeated = 0;   ///< writes accepted for a job already done under another takeover
-    std::int64_t lower_tokens = 0;  ///< writes accepted with a token below the highest seen
-    /// For each recent job, the number of the takeover that did it. The latest job comes first.
+    /// The number of takeovers so far, which also identifies the latest takeover.
+    std::int64_t takeovers = 0;
+    std::int64_t next_job = 1;  ///< the first job that no leader has done
+    std::int64_t accepted = 0;  ///< the number of accepted writes
+    std::int64_t refused = 0;   ///< the number of refused writes and takeovers
+    /// The number of accepted writes that came from a leader that had already been replaced.
+    std::int64_t stale = 0;
+    /// The number of accepted writes for a job that had already been done under another takeover.
+    std::int64_t repeated = 0;
+    /// The number of accepted writes whose fencing token was below the highest token seen.
+    std::int64_t lower_tokens = 0;
+    /// For each recent job, the number of the takeover under which the job was done. The latest job
+    /// comes first.
     std::vector<std::int64_t> done_by;
 
     EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,
@@ -121,11 +131,15 @@ struct Resource {
 /// The state of a member's worker, which does jobs while the member leads.
 struct Work {
     bool leads = false;
-    bool fenced = false;        ///< the resource has refused a request of this leadership
-    Epoch token = 0;            ///< the node's epoch when it became leader
-    std::int64_t takeover = 0;  ///< the takeover's number, or 0 until the resource has answered
-    std::int64_t job = 0;       ///< the current or next job
-    std::int64_t written = 0;   ///< how many writes the worker has sent
+    /// Whether the resource has refused one of the worker's requests since the node last became
+    /// leader.
+    bool fenced = false;
+    Epoch token = 0;  ///< the node's epoch when it became leader
+    /// The number that the resource gave to this leader's takeover, or 0 until the resource has
+    /// answered.
+    std::int64_t takeover = 0;
+    std::int64_t job = 0;      ///< the current or next job
+    std::int64_t written = 0;  ///< how many writes the worker has sent
 
     EL_FIELDS(Work, leads, fenced, token, takeover, job, written)
 };

@@ -17,22 +17,23 @@
 namespace electionlab {
 namespace {
 
-/// The workload's part of a disk. Only the resource actor uses it.
+/// The workload's part of a node's disk. Only the node that acts as the shared resource uses it.
 struct OwnDisk {
     std::optional<Resource> resource;
     EL_FIELDS(OwnDisk, resource)
 };
 /// The workload's part of a member's memory.
 struct OwnMemory {
-    View view;  ///< the node's view in the wrapped election
+    View view;  ///< the node's role, leader and epoch in the wrapped election
     Work work;
     EL_FIELDS(OwnMemory, view, work)
 };
-/// A message between a leader and the resource. It is `monostate` in the election's own messages.
+/// A message between a leader and the resource. The variant holds `monostate` if the message
+/// belongs to the election instead.
 using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
 
-/// The type of a value that combines the election's disk, memory or message with the workload's
-/// part, `Own`.
+/// Describes a value that consists of two parts. One is the election's disk, memory or message, and
+/// the other is the workload's counterpart, of type `Own`.
 template <class Own>
 class CombinedType : public ValueType {
  public:
@@ -114,7 +115,8 @@ class MessageType final : public CombinedType<OwnMessage> {
     MessageType(const ValueType& election, std::size_t kinds)
         : CombinedType(election, false), election_kinds_(kinds) {}
 
-    /// Returns the kind of a workload message. These kinds are numbered after the election's.
+    /// Returns the number that identifies the kind of a workload message. The workload's kinds are
+    /// numbered after those of the election.
     [[nodiscard]] std::size_t kind(const OwnMessage& message) const {
         return election_kinds_ + message.index() - 1;
     }
@@ -146,8 +148,8 @@ struct OptionsWithWorkload {
     WorkOptions work;
 };
 
-/// The effects of a node with a workload. It has a second buffer, into which the election's
-/// handlers write.
+/// Collects the effects of a node with a workload. The election's handlers write into a second
+/// buffer, which is then copied into this one.
 class EffectsWithWorkload final : public EffectBuffer {
  public:
     EffectsWithWorkload(const AnyProtocol& protocol, const MessageType& message)
@@ -190,15 +192,16 @@ class EffectsWithWorkload final : public EffectBuffer {
     std::unique_ptr<EffectBuffer> election_;
 };
 
-// The value types live in a base class, so that they are constructed before `AnyProtocol` refers to
-// them.
+// These members live in a base class of `WithWorkload`, so that they are constructed before its
+// other base, `AnyProtocol`, refers to them.
 struct Types {
     explicit Types(const AnyProtocol& election)
         : disks(election.disk_type(), true),
           memories(election.memory_type(), false),
           messages(election.message_type(), election.describe().messages.size()) {}
 
-    // The layout keeps the election's disk and memory adjacent, as they are in its own state.
+    // The workload's part comes first in a disk and last in a memory. The election's disk and
+    // memory are therefore adjacent, as the election's handlers expect.
     CombinedType<OwnDisk> disks;
     CombinedType<OwnMemory> memories;
     MessageType messages;
@@ -491,7 +494,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         return view(state, context);
     }
 
-    // Calls `use` with the election's context, which does not count the resource as an actor.
+    // Calls `use` with a context for the wrapped election. That context does not count the resource
+    // as an actor.
     template <class Use>
     void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];
@@ -500,8 +504,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         use(election_.make_context(at, context.options.election.get(), base));
     }
 
-    // Runs one of the election's handlers on its part of the state, and copies the handler's
-    // effects.
+    // Runs one of the election's handlers on the election's part of the state, and copies the
+    // handler's effects into `effects`.
     template <class Handler>
     void run_election(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
                       const Handler& handler) const {
@@ -626,8 +630,8 @@ class WithWorkload final : private Types, public AnyProtocol {
     Description description_;
     std::string name_;
     std::string title_;
-    std::uint32_t next_job_;  // the ids of the worker's two timers
-    std::uint32_t write_;
+    std::uint32_t next_job_;  ///< the id of the timer that starts the worker's next job
+    std::uint32_t write_;     ///< the id of the timer that makes the worker write its result
     std::ptrdiff_t first_work_option_ = 0;
 };
 
