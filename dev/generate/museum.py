@@ -9,6 +9,8 @@ from pathlib import Path
 from electionlab import museum
 from electionlab.museum import Exhibit
 
+#: The line in docs/teaching/museum.md after which the site shows the exhibits.
+MARKER = "<!-- The site's build replaces the rest of this page with the exhibits. -->"
 #: The size limit of a figure, because the page shows about seventy of them.
 MAX_BYTES = 60_000
 
@@ -22,7 +24,7 @@ GROUPS = {
 
 
 def catalogue(images: Mapping[str, str]) -> str:
-    """The Markdown that replaces the ``{exhibits}`` block of docs/teaching/museum.md.
+    """The Markdown that the site shows after `MARKER`.
 
     Args:
         images: The address of each exhibit's figure. An exhibit without an entry gets no figure.

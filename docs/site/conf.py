@@ -15,6 +15,7 @@ from typing import Any
 
 from docutils import nodes
 from sphinx import addnodes
+from sphinx.pycode import ModuleAnalyzer
 
 import electionlab as el
 from electionlab.debugger import write_runs
@@ -97,6 +98,17 @@ def add_runs(app: Any) -> None:
     write_runs(folder / "protocols.html", "A live election", runs)
 
 
+def comment_on(name: str, thing: object) -> list[str]:
+    """The ``#:`` comment at a constant's definition. Autodoc does not follow re-exports to it."""
+    variable = name.rpartition(".")[2]
+    for path, module in list(sys.modules.items()):
+        if path.startswith("electionlab.") and vars(module).get(variable) is thing:
+            comments = ModuleAnalyzer.for_module(path).find_attr_docs()
+            if ("", variable) in comments:
+                return comments["", variable]
+    raise LookupError(f"electionlab.{name} needs a #: comment at its definition")
+
+
 def prepare(app: Any, page: str, source: list[str]) -> None:
     """Turns the names in an ``{api}`` block into their descriptions, and anchors into targets.
 
@@ -112,7 +124,8 @@ def prepare(app: Any, page: str, source: list[str]) -> None:
                 options = ":members:\n   :inherited-members: object, Exception, tuple, dict"
                 found.append(f".. autoclass:: electionlab.{name}\n   {options}\n")
             elif isinstance(thing, Mapping):
-                found.append(f".. autodata:: electionlab.{name}\n   :no-value:\n")
+                text = "".join(f"   {line}\n" for line in comment_on(name, thing))
+                found.append(f".. py:data:: electionlab.{name}\n\n{text}")
             else:
                 found.append(f".. autofunction:: electionlab.{name}\n")
         return "\n".join(["```{eval-rst}", *found, "```"])
@@ -183,9 +196,9 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
 
 
 def show_exhibits(app: Any, page: str, source: list[str]) -> None:
-    """Draws the museum's figures, and replaces an ``{exhibits}`` block with the exhibits."""
-    block = "```{exhibits}\n```"
-    if block not in source[0]:
+    """Draws the museum's figures, and puts the exhibits in place of the end of its page."""
+    introduction, marker, _ = source[0].partition(museum.MARKER)
+    if not marker:
         return
     for path in Path(el.museum.__file__).parent.glob("*.py"):
         app.env.note_dependency(str(path))
@@ -193,7 +206,7 @@ def show_exhibits(app: Any, page: str, source: list[str]) -> None:
     for name, image in images.items():
         museum.draw(name, Path(app.outdir) / image)
     addresses = {name: "../" * page.count("/") + image for name, image in images.items()}
-    source[0] = source[0].replace(block, museum.catalogue(addresses))
+    source[0] = introduction + museum.catalogue(addresses)
 
 
 # --- source files that the texts link to ----------------------------------------------------------

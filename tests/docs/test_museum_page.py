@@ -18,7 +18,7 @@ PAGE = ROOT / "docs/teaching/museum.md"
 
 
 def test_the_page_shows_every_exhibit_and_every_textbook_mistake() -> None:
-    assert "```{exhibits}\n```" in PAGE.read_text(encoding="utf-8")
+    assert museum.MARKER in PAGE.read_text(encoding="utf-8")
     text = museum.catalogue({name: f"{name}.png" for name in EXHIBITS})
     assert re.findall(r'<img src="([\w-]+)\.png"', text) == list(EXHIBITS)
     for exhibit in EXHIBITS.values():
