@@ -375,7 +375,7 @@ READERS: dict[str, Reader] = {
     "record": Reader(_try("record", _conform), _records),
     "pattern": Reader(
         _try("pattern", lambda path: _conform(_file("votes", _VOTES), pattern=path)),
-        lambda: [conformance.EXAMPLE.with_name("mit.pattern").read_bytes()],
+        lambda: [(conformance.EXAMPLE.parent / "readers/mit.pattern").read_bytes()],
     ),
     "logs": Reader(_read_logs, _logs),
     "audit": Reader(_try("audit.log", _audit), _incidents),

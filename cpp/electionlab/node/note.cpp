@@ -14,6 +14,10 @@ const char* sentence_of(const char* format) {
     return *format == '[' ? detail::end_of_name(format + 1) + 2 : format;
 }
 
+std::string_view name_at(const char* name) {
+    return {name, static_cast<std::size_t>(detail::end_of_name(name) - name)};
+}
+
 struct NoteField {
     std::string_view name;
     bool is_node = false;
@@ -22,10 +26,7 @@ struct NoteField {
 
 }  // namespace
 
-std::string_view Note::id() const {
-    return *format == '[' ? std::string_view(format + 1, detail::end_of_name(format + 1))
-                          : "free_text";
-}
+std::string_view Note::id() const { return *format == '[' ? name_at(format + 1) : "free_text"; }
 
 std::string Note::sentence() const {
     std::string out;
@@ -46,8 +47,8 @@ EL_SMALL void Note::add_to(Value::Dict& row) const {
     std::size_t count = 0;
     for (const char* at = format; *at != '\0'; ++at) {
         if (*at == '{' && *++at != '{') {
-            const char* const end = detail::end_of_name(at);
-            fields[count] = {std::string_view(at, end), *end == ':', values[count]};
+            const std::string_view name = name_at(at);
+            fields[count] = {name, at[name.size()] == ':', values[count]};
             ++count;
         }
     }

@@ -85,10 +85,10 @@ def test_rewording_free_text_does_not_break_a_saved_trace(tmp_path: Path) -> Non
     class Talker(el.UserProtocol):
         sentence = "says hello"
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.note(self.sentence)
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
     cluster = el.Cluster(Talker(1), seed=1)
