@@ -101,7 +101,9 @@ class Watched:
         page.add_script_tag(
             content=f"{script()}\nconst VIEW = {json.dumps(view)};\n{KERNEL}", type="module"
         )
-        page.wait_for_selector("[data-node='1']")
+        failure = page.get_by_text("The debugger failed")
+        expect(page.locator("[data-node='1']").or_(failure)).to_be_visible()
+        assert not failure.all_inner_texts()
 
     def screenshot(self, name: str) -> None:
         SCREENSHOTS.mkdir(parents=True, exist_ok=True)

@@ -75,7 +75,7 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("[data-node='5']")
-        expect_caption(page, "Node 5 crashes.")
+        play_until(page, "Node 5 crashes.")
         (crash,) = [e for e in cluster.journal() if "do" in e]
         assert crash["do"] == {"action": "crash", "node": 5}
         assert f"{crash['at_ns'] / 1e6:.0f} ms" == shown
@@ -88,9 +88,9 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         page.click(".el-play")
         page.focus("[data-node='2']")
         page.keyboard.press("Enter")
-        expect_caption(page, "Node 2 crashes.")
+        play_until(page, "Node 2 crashes.")
         page.keyboard.press("Enter")
-        expect_caption(page, "Node 2 restarts.")
+        play_until(page, "Node 2 restarts.")
 
         def has_moved_on() -> bool:
             page.clock.run_for(200)
@@ -120,7 +120,7 @@ def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
         assert page.inner_text(".el-clock") in (f"{now:.0f} ms", f"{now / 1000:.1f} s")
         assert cluster.events == events
         page.click("text=Crash the leader")
-        expect_caption(page, "crashes. The others do not know it yet.")
+        play_until(page, "crashes. The others do not know it yet.")
         assert cluster.events == events + 1
         assert cluster.now == pytest.approx(now, abs=0.01)
         assert not watched.errors
@@ -140,7 +140,7 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
         )
         skip_to(watched.page, f"Every live node follows node {leader}.")
         watched.page.click("text=Crash the leader")
-        expect_caption(watched.page, f"Node {leader} crashes.")
+        play_until(watched.page, f"Node {leader} crashes.")
         skip_to(watched.page, then)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from playwright.sync_api import expect
 
 from tests.browser.pages import Watched
-from tests.browser.views import expect_caption, expect_text, skip_to
+from tests.browser.views import expect_caption, expect_text, play_until, skip_to
 from tests.docs.site_build import site as site
 
 
@@ -57,7 +57,7 @@ def test_the_leader_on_the_raft_page_is_crashed_and_replaced(site: Path, browser
         expect_text(run, ".el-hint", re.compile("^Click a node"))
         skip_to(run, "node 5 leads term 1")
         run.click("text=Crash the leader")
-        expect_caption(run, "Node 5 crashes.")
+        play_until(run, "Node 5 crashes.")
         skip_to(run, "leads term 2")
         expect(run.locator("[data-node][aria-label*=leader]:not([data-node='5'])")).to_have_count(1)
         watched.screenshot("site-raft")

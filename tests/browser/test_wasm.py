@@ -21,6 +21,7 @@ from tests.browser.views import (
     expect_event,
     expect_role,
     expect_text,
+    play_until,
     skip_to,
 )
 from tests.wasm.comparison import DRIVER, differences, requests_as_json
@@ -71,7 +72,7 @@ def test_on_a_phone_a_tap_crashes_the_leader_and_another_is_elected(
         expect_caption(page, "random time")
         skip_to(page, "Every live node follows node 5")
         page.tap("[data-node='5']")
-        expect_caption(page, "Node 5 crashes.")
+        play_until(page, "Node 5 crashes.")
         skip_to(page, "leads term 2")
         expect_role(page, int(re.findall(r"node (\d)", caption(page))[0]), "leader")
         expect_role(page, 5, "crashed")

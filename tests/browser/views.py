@@ -68,4 +68,5 @@ def skip_to(page: Any, text: str) -> None:
 
 def play_until(page: Any, text: str) -> None:
     """Advances a paused clock in small steps, until the sentence contains the text."""
-    wait_until(lambda: text in caption(page) or page.clock.run_for(200), f"it shows {text!r}")
+    clock = page.locator("body").page.clock  # this also works for a frame
+    wait_until(lambda: text in caption(page) or clock.run_for(200), f"it shows {text!r}")
