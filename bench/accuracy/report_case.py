@@ -54,7 +54,7 @@ class Case:
         return "\n".join(
             f"{name}: {self._describe(figures_only, name)}"
             if name
-            else self._tell(self.template, name)
+            else self._describe(self.template, name)
             for name in self.settings
         )
 
