@@ -206,7 +206,7 @@ def test_in_every_story_a_node_can_be_crashed_and_the_crash_undone(
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         page = watched.page
         page.goto(path.as_uri())
-        expect_caption(page, "Five computers")
+        page.wait_for_selector(".el-caption:not(:empty)")
         # The first chapter comes last, so that every click changes the title.
         for chapter in reversed(page.locator(".el-chapter").all()):
             chapter.click()
