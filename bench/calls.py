@@ -152,7 +152,7 @@ def one_round(table: Table, warm: Warm, loop: Any, cpp: InCpp | None) -> None:
     calls: list[tuple[str, Work, int]] = [
         ("step(), not recorded", plain.step, STEPS),
         ("step(), recorded", recorded.step, STEPS),
-        ("cluster.events", lambda: plain.events, STEPS),
+        ("cluster.event_count", lambda: plain.event_count, STEPS),
         ("fork(), not recorded", plain.fork, FORKS),
         ("fork(), recorded", recorded.fork, FORKS),
         ("run(max_events=0)", lambda: plain.run(max_events=0), FORKS),

@@ -62,7 +62,7 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
 
     def run(events: int) -> int:
         cluster.run_engine(None, events, "never", None, False)
-        return int(cluster.events)
+        return int(cluster.event_count)
 
     before = run(5000)
     return lambda: run(100_000) - before

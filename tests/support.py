@@ -25,7 +25,7 @@ def whole_state(cluster: el.Cluster) -> dict[str, Any]:
     return {
         "fingerprint": cluster.fingerprint,
         "now_ns": cluster.now_ns,
-        "events": cluster.events,
+        "events": cluster.event_count,
         "nodes": [cluster.node(node) for node in nodes],
         "pending": [(repr(p), p.fields, p.sent_ms) for p in cluster.pending],
         "cuts": [pair for pair in itertools.product(nodes, nodes) if cluster.is_cut(*pair)],

@@ -325,10 +325,10 @@ void bind_cluster(py::module_& m) {
         .def_property_readonly(
             "now_ns", [](const Cluster& c) { return c.now().ns; },
             "The simulated time in whole nanoseconds since the start.")
-        .def_property_readonly("events", &Cluster::steps, "How many events have happened.")
-        .def_property_readonly(
-            "last_event", &Cluster::last_step,
-            "The last event of the recorded run. It is greater than `events` after going back.")
+        .def_property_readonly("event_count", &Cluster::steps, "How many events have happened.")
+        .def_property_readonly("last_event", &Cluster::last_step,
+                               "The last event of the recorded run. It is greater than "
+                               "`event_count` after going back.")
         .def_property_readonly("members", &Cluster::members,
                                "The number of members, not counting services.")
         .def_property_readonly("actors", &Cluster::actors,

@@ -53,17 +53,17 @@ def cause_failover(watched: Watched, session: Session) -> None:
         page.wait_for_selector(f"[data-node='{leader}'][aria-label*=down]")
     if page.locator("[data-message]").count():
         click(page, "[data-message]", "drop")
-    elected = cluster.events + (6 if type(cluster.protocol).about["fails_over"] else 0)
+    elected = cluster.event_count + (6 if type(cluster.protocol).about["fails_over"] else 0)
 
     def busy(cluster: el.Cluster) -> bool:
         campaigning = any(n.role == "candidate" for n in cluster.nodes)
         in_flight = sum(p.kind == "message" for p in cluster.pending)
-        return campaigning and in_flight > 2 and cluster.events > elected
+        return campaigning and in_flight > 2 and cluster.event_count > elected
 
     cluster.run(busy, max_events=400)
     if cluster.pending:
         page.click("[data-do=step]")
-        page.wait_for_function(f"document.querySelector('[max=\"{cluster.events}\"]')")
+        page.wait_for_function(f"document.querySelector('[max=\"{cluster.event_count}\"]')")
     page.keyboard.press("Escape")
     service = cluster.actors if cluster.actors > cluster.members else ""
     page.select_option("[aria-label=node]", str(service))

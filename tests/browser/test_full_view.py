@@ -33,7 +33,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
         "cluster = el.Cluster(el.Raft(nodes=5), seed=7)\n"
         "cluster.run(max_events=6)\n"
         "widget = cluster.debug(view='full')\nwidget",
-        "print('cluster at', cluster.events, cluster.trace.hash ==\n"
+        "print('cluster at', cluster.event_count, cluster.trace.hash ==\n"
         "      cluster.trace.replay().trace.hash, [n.role for n in cluster.nodes],\n"
         "      [e['do']['action'] for e in cluster.journal() if 'do' in e])",
     )
@@ -115,7 +115,7 @@ def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(browser: An
     with Watched(browser) as watched:
         watched.show(session)
         page = watched.page
-        done = cluster.events
+        done = cluster.event_count
 
         def do(target: str, entry: str) -> None:
             nonlocal done
@@ -184,7 +184,7 @@ def test_a_line_across_links_partitions_the_network_and_branches_are_compared(
     with Watched(browser) as watched:
         watched.show(session)
         page = watched.page
-        start = session.cluster.events
+        start = session.cluster.event_count
         before = session.cluster.fingerprint
         page.click("[data-do=fork]")
         page.wait_for_selector("[data-do=branch] >> text=/branch 2/", state="attached")
@@ -250,7 +250,7 @@ def test_the_slider_goes_back_and_a_click_works_during_playback(browser: Any) ->
     session = settled_session()
     cluster = session.cluster
     cluster.run_for(60)
-    end = cluster.events
+    end = cluster.event_count
     with Watched(browser) as watched:
         watched.show(session)
         page = watched.page
@@ -262,7 +262,7 @@ def test_the_slider_goes_back_and_a_click_works_during_playback(browser: Any) ->
             }"""
         )
         expect_event(page, 6)
-        assert cluster.events == 6
+        assert cluster.event_count == 6
         page.select_option("[aria-label=speed]", "100")
         page.click("[data-do=play]")
         page.wait_for_function(f"document.querySelector('.el-slider').value >= {end}")
@@ -335,7 +335,7 @@ def test_a_counterexample_and_a_python_protocol_can_be_debugged(browser: Any) ->
         page.wait_for_selector(".el-row.el-bad.el-current")
         expect_text(page, ".el-title", "split brain")
         watched.screenshot("counterexample")
-        events = session.cluster.events
+        events = session.cluster.event_count
         choose(page, "[data-node='1']", "^crash")
         expect_event(page, events + 1)
         assert not watched.errors

@@ -69,7 +69,7 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         expect(page.locator("[aria-label*=crashed]")).to_have_count(0)
         watched.screenshot("simple-first")
         play_until(page, "so it asks for votes")  # the animation starts without a click
-        assert cluster.events == 0  # and it does not advance the cluster
+        assert cluster.event_count == 0  # and it does not advance the cluster
         play_until(page, "node 5 leads term 1")
         expect(page.locator(".el-main")).to_have_text("Crash the leader")
         page.click(".el-play")
@@ -112,16 +112,16 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
 def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run(max_events=3000)
-    now, events = cluster.now, cluster.events
+    now, events = cluster.now, cluster.event_count
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view="simple")
         page = watched.page
         expect_caption(page, f"Node {cluster.leader} leads, and the others follow it.")
         assert page.inner_text(".el-clock") in (f"{now:.0f} ms", f"{now / 1000:.1f} s")
-        assert cluster.events == events
+        assert cluster.event_count == events
         page.click("text=Crash the leader")
         play_until(page, "crashes. The others do not know it yet.")
-        assert cluster.events == events + 1
+        assert cluster.event_count == events + 1
         assert cluster.now == pytest.approx(now, abs=0.01)
         assert not watched.errors
 
@@ -191,7 +191,7 @@ def test_the_view_fits_a_notebook_without_scrolling(browser: Any, tmp_path: Path
         "cluster = el.Cluster(el.Raft(nodes=5), seed=7)\n"
         "story = {'Five computers need one leader.': 0}\n"
         "leader = cluster.run_until_leader()\n"
-        "story[f'Node {leader.node} leads.'] = cluster.events\n"
+        "story[f'Node {leader.node} leads.'] = cluster.event_count\n"
         "cluster.debug(bookmarks=story)",
     )
     view = {"width": 1280, "height": 720}

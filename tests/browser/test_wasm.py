@@ -88,7 +88,7 @@ def test_on_a_phone_a_tap_crashes_the_leader_and_another_is_elected(
 def test_a_page_cuts_drops_branches_and_goes_back_as_python_does(browser: Any, saved: Path) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run_until_leader()
-    start = cluster.events
+    start = cluster.event_count
     message = [p.message for p in cluster.pending if p.kind == "message"][-1]
     cluster.drop(message)
     cluster.partition([1, 2, 3], [4, 5])
@@ -108,7 +108,7 @@ def test_a_page_cuts_drops_branches_and_goes_back_as_python_does(browser: Any, s
         page.fill("[aria-label^='groups']", "1 2 3 | 4 5")
         page.click("[data-do=part]")
         page.click("[data-do=leader1]")
-        expect_event(page, cluster.events)
+        expect_event(page, cluster.event_count)
         page.select_option("[data-do=compare]", index=1)
         page.wait_for_selector(f"text=The branches diverge after event {start}")
         watched.screenshot("live-branches")
@@ -117,10 +117,10 @@ def test_a_page_cuts_drops_branches_and_goes_back_as_python_does(browser: Any, s
 
         # A page that was saved from the page is live too.
         again = download(page, "HTML", saved.with_name("again.html"))
-        page.goto(f"{again.as_uri()}#event={cluster.events}")
+        page.goto(f"{again.as_uri()}#event={cluster.event_count}")
         page.click("[data-do=step]")
         cluster.step()
-        expect_event(page, cluster.events)
+        expect_event(page, cluster.event_count)
         assert el.Trace.load(download(page, "trace", file)).hash == cluster.trace.hash
         assert not watched.errors
 
@@ -138,14 +138,14 @@ def test_a_page_offers_the_stepping_calls_of_python(browser: Any, saved: Path) -
                 watched.screenshot("live-stepping")
                 assert page.evaluate("() => document.querySelector('.el-menu').offsetLeft") > 0
             page.keyboard.press("Enter")
-            expect_event(page, cluster.events)
+            expect_event(page, cluster.event_count)
 
         page.goto(f"{saved.as_uri()}#event=0")
         cluster.start(5, after_ms=900)
         enter(5, "start", after_ms=900)
         cluster.settle()
         page.click("button:text-is('settle')")
-        expect_event(page, cluster.events)
+        expect_event(page, cluster.event_count)
         for wrong, error in (("4", "name=value"), ("trem=4", "current_term")):
             enter(3, "set_state", fields=wrong)
             page.wait_for_selector(f".el-status.el-bad:has-text('{error}')")

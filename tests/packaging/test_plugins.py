@@ -90,7 +90,7 @@ def test_a_plugin_supports_faults_and_traces(lowest: Any, tmp_path: Path) -> Non
     assert 'data-replay="its protocol was loaded from a library"' in page
     assert 'id="engine"' not in page
     assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
-    cluster.undo(cluster.events - before["events"])
+    cluster.undo(cluster.event_count - before["events"])
     assert whole_state(cluster) == before
 
 

@@ -61,7 +61,10 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
     def add_session(name: str, protocol: Any, requests: list[Any]) -> None:
         cluster = el.Cluster(protocol, seed=2**63 - 25)  # too large for a JavaScript number
         cluster.run(max_events=100)
-        header, opened = header_of(cluster), {"hash": cluster.trace.hash, "events": cluster.events}
+        header, opened = (
+            header_of(cluster),
+            {"hash": cluster.trace.hash, "events": cluster.event_count},
+        )
         cluster.seek(0)
         session = Session(cluster)
         replies = [session._core.answer(request) for request in requests]

@@ -134,7 +134,7 @@ class ReplayedRun:
         Item i of the list is the number of events that the cluster had processed after i steps.
         """
         cluster = self._start()
-        events = [cluster.events]
+        events = [cluster.event_count]
         for number, step in enumerate(self.steps[:last]):
             # Advance the time to this step, unless it starts a node, because all nodes start at
             # time 0.
@@ -142,7 +142,7 @@ class ReplayedRun:
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
                 take(cluster, step, self._network)
-            events.append(cluster.events)
+            events.append(cluster.event_count)
         return cluster, events
 
     def cluster(self, step: int | None = None) -> Cluster:

@@ -4,7 +4,7 @@
 >>> cluster = el.Cluster(el.Bully(nodes=3), one_leader_at_a_time=True, seed=1)
 >>> _ = cluster.partition([1], [2, 3])
 >>> _ = cluster.run(stop="violation")
->>> len(el.checker.shrink(cluster)) < cluster.events
+>>> len(el.checker.shrink(cluster)) < cluster.event_count
 True
 """
 
@@ -213,7 +213,7 @@ def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T
 def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
     """Returns the number of the first event after which ``holds`` is false, or None."""
     past = cluster.fork()
-    for event in range(cluster.actors, cluster.events + 1):
+    for event in range(cluster.actors, cluster.event_count + 1):
         past.seek(event)
         if not holds(past):
             return event

@@ -68,7 +68,7 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
         # Some protocols, such as Bully with a low initial leader, have two leaders even without a
         # fault. Compare with a run without faults, so that the student earns nothing for that.
         quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
-        quiet.run(until=cluster.now, max_events=cluster.events + 1000)
+        quiet.run(until=cluster.now, max_events=cluster.event_count + 1000)
         if quiet.metrics["split_brain_ms"] >= together:
             return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]

@@ -81,7 +81,7 @@ def bully() -> Story:
     cluster.run(until=112)
     cluster.crash(5)
     cluster.run_until_leader(agreed=True)
-    agreed, took = cluster.events, cluster.now - 112
+    agreed, took = cluster.event_count, cluster.now - 112
     cluster.run_for(60)
     rows = _Rows(cluster)
     return Story("Bully", cluster.trace, {
@@ -164,7 +164,7 @@ def split_vote() -> Story:
     """The story of two candidates that split the votes, so that nobody wins the term."""
     cluster = Cluster(catalog.Raft(4), seed=1)
     cluster.run(lambda c: sorted(len(node["votes"]) for node in c.nodes) == [0, 0, 2, 2])
-    tie = cluster.events
+    tie = cluster.event_count
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
     rows = _Rows(cluster)
@@ -194,16 +194,16 @@ def partition() -> Story:
     old = cluster.leader or 0
     friend = old % 5 + 1
     cluster.partition([old, friend], [n for n in range(1, 6) if n not in (old, friend)])
-    split = cluster.events
+    split = cluster.event_count
     cluster.run(lambda c: c.acting_leaders == 2)
-    new, second = cluster.leader or 0, cluster.events
+    new, second = cluster.leader or 0, cluster.event_count
     cluster.run_for(60)
     for node in (old, new):
         cluster.command(node, "Read")
-    asked = cluster.events
+    asked = cluster.event_count
     cluster.run_for(90)
     cluster.heal()
-    healed = cluster.events
+    healed = cluster.event_count
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
     rows = _Rows(cluster)
@@ -236,7 +236,7 @@ def paxos() -> Story:
     )  # fmt: skip
     cluster = Cluster(protocol, seed=1, network=Network(one_way_delay_ms=10))
     cluster.run_until_leader(agreed=True)
-    agreed = cluster.events
+    agreed = cluster.event_count
     cluster.run_for(30)
     rows = _Rows(cluster)
     return Story("Paxos and a duel", cluster.trace, {

@@ -216,7 +216,7 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
         if any(not rule.met for rule in rules):
             return judged(*rules)
         cluster = replayed(trace)
-        valid = Criterion("file", True, f"replayed, {cluster.events} events")
+        valid = Criterion("file", True, f"replayed, {cluster.event_count} events")
         found = task.judge(cluster, seed=seed)
         return judged(
             valid, *found.criteria, run=found.run, prefixes=_PrefixHashes.of(cluster.trace)

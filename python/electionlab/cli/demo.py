@@ -117,7 +117,7 @@ def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
     print()
     cluster = Cluster(protocol, seed=seed)
     first = cluster.run_until_leader(agreed=True)
-    elected_at = cluster.events
+    elected_at = cluster.event_count
     _print_indented(narrate(cluster.trace))
     print()
     if isinstance(first, NoLeader):

@@ -155,7 +155,7 @@ def _print_run(
             "nodes": cluster.protocol.nodes,
             "options": trace.recipe["protocol"]["options"],
             "seed": cluster.seed,
-            "events": cluster.events,
+            "events": cluster.event_count,
             "trace_hash": trace.hash,
             "outcome": outcome,
             "metrics": dict(cluster.metrics),

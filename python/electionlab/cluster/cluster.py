@@ -331,11 +331,11 @@ class Cluster(Interventions, _core.Cluster):
             `NoLeader` counts as false in an ``if`` statement.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
-        before = self.events
+        before = self.event_count
         if self._run(end_of_span("within_ms", within_ms, self.now), max_events, stop, None):
             node = self.leader_id
             return Leader(node, self.view(node)[2], self.now)
-        ran_out = self.events - before >= max_events
+        ran_out = self.event_count - before >= max_events
         within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
         if self.leader_id:
             reason = f"no agreement on node {self.leader_id} within {within}: {self.why_not_agreed}"
@@ -400,7 +400,7 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run has fewer events, or it is not recorded.
         """
-        self.seek(self.events - whole_number("events", events, 0, self.events))
+        self.seek(self.event_count - whole_number("events", events, 0, self.event_count))
 
     def seek(self, event: SupportsInt | SupportsIndex) -> None:
         """Goes to the state right after an event of this run, backwards or forwards.
@@ -453,8 +453,8 @@ class Cluster(Interventions, _core.Cluster):
                 **({"library": os.path.basename(library)} if library else {}),
             },
             "config": self.config,
-            "journal": [e for e in self.journal() if e["after"] <= self.events],
-            "events": self.events,
+            "journal": [e for e in self.journal() if e["after"] <= self.event_count],
+            "events": self.event_count,
             "end_ns": self.now_ns,
         }
 
@@ -652,7 +652,7 @@ class Cluster(Interventions, _core.Cluster):
         leader = f"leader={self.leader}" if self.leader else "no leader"
         return (
             f"<Cluster {self.protocol!r}, seed={self.seed}, now={self.now:.3f} ms, "
-            f"events={self.events}, {leader}>"
+            f"events={self.event_count}, {leader}>"
         )
 
     def _repr_html_(self) -> str:

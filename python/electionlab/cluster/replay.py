@@ -106,9 +106,9 @@ class _Comparison:
         The comparisons become rarer as the run grows, because each one copies the whole trace.
         """
         self._limit.check()
-        if cluster.events >= self._next_comparison:
+        if cluster.event_count >= self._next_comparison:
             self._compare(cluster.trace)
-            self._next_comparison = cluster.events * 9 // 8 + 1
+            self._next_comparison = cluster.event_count * 9 // 8 + 1
 
     def end(self, cluster: Cluster) -> None:
         trace = cluster.trace

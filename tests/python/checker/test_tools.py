@@ -404,9 +404,9 @@ def test_a_run_that_cannot_be_shrunk_is_refused_by_name() -> None:
 def test_no_event_happens_spontaneously_in_a_manual_run() -> None:
     cluster = lease()
     still = _by_hand(cluster, record=True)
-    events = still.events
+    events = still.event_count
     still.run_for(1e6)
-    assert still.events == events
+    assert still.event_count == events
 
 
 @pytest.mark.parametrize(
@@ -426,7 +426,7 @@ def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
     cluster.isolate(1)
     cluster.run_for(2000)
     assert cluster.violations
-    assert len(el.checker.shrink(cluster)) < cluster.events
+    assert len(el.checker.shrink(cluster)) < cluster.event_count
 
 
 # --- state graphs ---------------------------------------------------------------------------------

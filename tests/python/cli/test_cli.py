@@ -63,7 +63,7 @@ def test_run_json_equals_the_library(protocol: str) -> None:
     assert got["outcome"]["at_ms"] == leader.at_ms
     assert got["outcome"]["agreed"] is True
     assert got["trace_hash"] == cluster.trace.hash
-    assert got["events"] == cluster.events
+    assert got["events"] == cluster.event_count
     assert got["metrics"] == json.loads(json.dumps(dict(cluster.metrics)))
     assert got["fault_report"] == json.loads(json.dumps(dict(cluster.fault_report)))
     assert (got["protocol"], got["nodes"], got["seed"]) == (protocol, 4, 3)

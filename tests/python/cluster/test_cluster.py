@@ -29,7 +29,7 @@ def test_step_returns_one_event_with_named_fields() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     events = [cluster.step() for _ in range(40)]
     assert [e.step for e in events if e] == list(range(1, 41))
-    assert cluster.events == cluster.last_event == 40
+    assert cluster.event_count == cluster.last_event == 40
     kinds = {e.kind for e in events if e}
     assert {"start", "timer", "deliver"} <= kinds
     for event in events:
@@ -66,10 +66,10 @@ def test_run_stops_at_the_given_time() -> None:
     assert cluster.run(cluster.now) is False
     assert cluster.run(np.float64(401)) is False
     assert cluster.now == 401.0
-    events = cluster.events
+    events = cluster.event_count
     cluster.run_for(49.25)
     assert cluster.now == 450.25
-    assert cluster.events > events
+    assert cluster.event_count > events
     with pytest.raises(
         ValueError, match=r"until=450: must not be in the past; the time is now 450.25 ms"
     ):
@@ -79,15 +79,15 @@ def test_run_stops_at_the_given_time() -> None:
 def test_run_stops_after_max_events() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run(max_events=17) is False
-    assert cluster.events == 17
+    assert cluster.event_count == 17
     cluster.run(max_events=0)
-    assert cluster.events == 17
+    assert cluster.event_count == 17
     now = cluster.now
     cluster.run(100_000, max_events=5)
-    assert cluster.events == 22
+    assert cluster.event_count == 22
     assert now <= cluster.now < 100_000
     cluster.run_for(100_000, max_events=3)
-    assert cluster.events == 25
+    assert cluster.event_count == 25
 
 
 def test_run_stops_when_a_condition_holds() -> None:
@@ -96,17 +96,17 @@ def test_run_stops_when_a_condition_holds() -> None:
 
     def candidate(c: el.Cluster) -> bool:
         assert c is cluster
-        seen.append(c.events)
+        seen.append(c.event_count)
         return any(node.role == "candidate" for node in c.nodes)
 
     assert cluster.run(candidate) is True
-    assert seen == list(range(cluster.events + 1))
+    assert seen == list(range(cluster.event_count + 1))
     assert [n.role for n in cluster.nodes].count("candidate") == 1
-    events = cluster.events
+    events = cluster.event_count
     assert cluster.run(candidate) is True  # holds already
-    assert cluster.events == events
+    assert cluster.event_count == events
     assert cluster.run(lambda c: False, max_events=10) is False
-    assert cluster.events == events + 10
+    assert cluster.event_count == events + 10
     assert cluster.run(lambda c: False, max_events=1000, stop="leader") is True
     assert cluster.leader
 
@@ -114,7 +114,7 @@ def test_run_stops_when_a_condition_holds() -> None:
 def test_run_stops_at_a_named_outcome() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run(stop="no_leader")
-    assert cluster.events == 0
+    assert cluster.event_count == 0
     assert cluster.run(stop="leader")
     assert cluster.acting_leaders == 1
     assert not cluster.agreed
@@ -323,19 +323,19 @@ def test_observers_see_every_event_until_they_are_removed() -> None:
     cluster.crash(1)
     cluster.run_until_leader()
     cluster.run(lambda c: False, max_events=3)
-    assert heard == list(range(1, cluster.events + 1))
-    assert len(also) == cluster.events
+    assert heard == list(range(1, cluster.event_count + 1))
+    assert len(also) == cluster.event_count
     assert "action" in also
     leave()
     count = len(heard)
     cluster.step()
     assert len(heard) == count
-    assert len(also) == cluster.events
+    assert len(also) == cluster.event_count
     leave_too()
     leave_too()
     cluster.step()
     cluster.run(max_events=5)
-    assert len(also) == cluster.events - 6
+    assert len(also) == cluster.event_count - 6
     plain = el.Cluster(el.Raft(3), seed=1)
     plain.run(max_events=10)
     assert "step" not in vars(plain)
@@ -494,7 +494,7 @@ class Counting(el.Cluster):
     """A subclass of Cluster with an addition of its own."""
 
     def twice(self) -> int:
-        return 2 * self.events
+        return 2 * self.event_count
 
 
 class MyRaft(el.Raft):
@@ -510,7 +510,7 @@ def test_subclasses_are_preserved(tmp_path: Path) -> None:
     cluster.run(200)
     for other in (cluster.fork(), copy.copy(cluster), pickle.loads(pickle.dumps(cluster))):
         assert type(other) is Counting
-        assert (other.twice(), other.label) == (2 * cluster.events, "a")
+        assert (other.twice(), other.label) == (2 * cluster.event_count, "a")
         assert other.protocol.words() == "mine"
         assert whole_state(other) == whole_state(cluster)
     protocol = pickle.loads(pickle.dumps(MyRaft(3, retry_interval_ms=20)))
@@ -537,7 +537,7 @@ def test_a_run_without_events_keeps_the_redo_history() -> None:
     assert whole_state(cluster)["trace"] == end["trace"]
     cluster.undo(5)
     assert cluster.run(cluster.now + 1, max_events=0) is False
-    assert cluster.last_event >= cluster.events
+    assert cluster.last_event >= cluster.event_count
 
 
 # --- threads and signals --------------------------------------------------------------------------
@@ -600,13 +600,13 @@ def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
     cluster = make()
     with interrupted_by(signal.SIGPROF, after_cpu_s=0.25), pytest.raises(KeyboardInterrupt):
         cluster.run(max_events=10**9)
-    events = cluster.events
+    events = cluster.event_count
     assert 0 < events < 10**9
     cluster.run(max_events=10)
-    assert cluster.events == events + 10
+    assert cluster.event_count == events + 10
     if cluster.records:
         cluster.undo(20)
-        assert cluster.events == events - 10
+        assert cluster.event_count == events - 10
 
 
 def test_ctrl_c_interrupts_a_script() -> None:
@@ -621,9 +621,9 @@ def test_ctrl_c_interrupts_a_script() -> None:
             signal.setitimer(signal.ITIMER_PROF, 0.1)
             cluster.run(max_events=10**12)
         except KeyboardInterrupt:
-            events = cluster.events
+            events = cluster.event_count
             cluster.run(max_events=5)
-            print("usable", cluster.events == events + 5)
+            print("usable", cluster.event_count == events + 5)
     """
     with subprocess.Popen(
         [sys.executable, "-c", textwrap.dedent(program)], stdout=subprocess.PIPE, text=True

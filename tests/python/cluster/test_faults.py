@@ -417,7 +417,7 @@ def test_random_faults_without_repair_stop_at_keep_up() -> None:
     assert counts["asked"] > 20
     assert rows(cluster.trace, kind="action", note="skipped_too_few_up")
     steps = cluster.trace.columns["step"]
-    assert len(set(steps.tolist())) == cluster.events  # every event has a row
+    assert len(set(steps.tolist())) == cluster.event_count  # every event has a row
 
 
 def test_targets_can_be_named_by_role() -> None:

@@ -27,9 +27,9 @@ def test_the_documented_python_and_scenario_examples_agree() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     lines = ["cluster raft nodes=3 seed=1"]
     for number, (python, scenario) in enumerate(LINES):
-        events = cluster.events
+        events = cluster.event_count
         exec(python, {"cluster": cluster, "el": el})
-        assert cluster.events > events, python
+        assert cluster.event_count > events, python
         lines.append(scenario)
         printed = _core.run_scenario("\n".join([*lines, "tell", "----"])).split("----\n")[1]
         assert printed.splitlines() == list(cluster.trace.lines()), (number, python, scenario)
@@ -85,7 +85,7 @@ DONE: dict[str, Callable[[el.Cluster], Any]] = {
 def test_manual_actions_are_recorded(what: str, record: bool) -> None:
     cluster = settled(el.Raft(3), record=record)
     cluster.run({"message": "Heartbeat"})
-    before, events, other = cluster.fingerprint, cluster.events, copy.copy(cluster)
+    before, events, other = cluster.fingerprint, cluster.event_count, copy.copy(cluster)
     DONE[what](cluster)
     assert cluster.fingerprint != before
     DONE[what](other)
@@ -95,7 +95,7 @@ def test_manual_actions_are_recorded(what: str, record: bool) -> None:
         after = whole_state(cluster)
         assert whole_state(pickle.loads(pickle.dumps(cluster))) == after
         assert whole_state(cluster.trace.replay()) == after
-        last = cluster.events
+        last = cluster.event_count
         cluster.seek(events)
         assert cluster.fingerprint == before
         cluster.seek(last)
@@ -135,7 +135,7 @@ def test_a_violation_caused_by_manual_actions_shrinks() -> None:
     cluster.settle()
     assert cluster.violations
     run = el.checker.shrink(cluster)
-    assert len(run) < cluster.events
+    assert len(run) < cluster.event_count
     assert run.cluster().violations
 
 
@@ -176,7 +176,7 @@ def test_settle_gives_up_on_an_endless_exchange() -> None:
         RuntimeError, match="max_events=500: nodes are still exchanging messages at 0"
     ):
         cluster.settle(max_events=500)
-    assert cluster.events == 500
+    assert cluster.event_count == 500
 
 
 def test_settle_leaves_queued_messages_pending() -> None:
@@ -245,7 +245,7 @@ def test_an_unexpected_message_does_not_crash_the_engine() -> None:
                     cluster.send(kind["name"], sender, receiver)
             cluster.run_for(20)
         cluster.run_for(1000)
-        assert cluster.events, name
+        assert cluster.event_count, name
 
 
 def test_a_node_can_be_started_manually() -> None:

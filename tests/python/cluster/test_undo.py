@@ -36,7 +36,7 @@ def some_cluster(rng: random.Random) -> el.Cluster:
 
 
 def mark(cluster: el.Cluster) -> tuple[Any, ...]:
-    return cluster.fingerprint, cluster.now_ns, cluster.events, cluster.trace.hash
+    return cluster.fingerprint, cluster.now_ns, cluster.event_count, cluster.trace.hash
 
 
 class Program:
@@ -50,15 +50,15 @@ class Program:
     def remember(self, since: int) -> None:
         """Replaces the remembered states after event `since` with the current ones."""
         self.marks = {k: v for k, v in self.marks.items() if k <= since}
-        self.marks[self.cluster.events] = mark(self.cluster)
+        self.marks[self.cluster.event_count] = mark(self.cluster)
 
     def step(self) -> None:
-        before = self.cluster.events
+        before = self.cluster.event_count
         if self.cluster.step() is not None:
             self.remember(before)
 
     def run(self) -> None:
-        before = self.cluster.events
+        before = self.cluster.event_count
         if self.rng.random() < 0.5:
             self.cluster.run(max_events=self.rng.randint(0, 30))
         else:
@@ -66,15 +66,15 @@ class Program:
         self.remember(before)
 
     def act(self) -> None:
-        before = self.cluster.events
+        before = self.cluster.event_count
         event = self.cluster.act(some_action(self.cluster, self.rng))
-        assert event.step == self.cluster.events == before + 1
+        assert event.step == self.cluster.event_count == before + 1
         self.remember(before)
 
     def undo(self) -> None:
-        known = [k for k in self.marks if k <= self.cluster.events]
+        known = [k for k in self.marks if k <= self.cluster.event_count]
         target = self.rng.choice(known)
-        self.cluster.undo(self.cluster.events - target)
+        self.cluster.undo(self.cluster.event_count - target)
         assert mark(self.cluster) == self.marks[target]
 
     def step_and_undo(self) -> None:
@@ -119,10 +119,10 @@ class Program:
         if self.rng.random() < 0.5:  # continue with the copy, which is independent
             self.cluster.run(max_events=3)
             self.cluster, first = other, self.cluster
-            first.undo(first.events)
+            first.undo(first.event_count)
             del first
             assert mark(self.cluster) == forked
-            self.marks = {self.cluster.events: forked}
+            self.marks = {self.cluster.event_count: forked}
         else:
             self.marks = {k: v for k, v in self.marks.items() if k <= self.cluster.last_event}
 
@@ -189,7 +189,7 @@ class History(RuleBasedStateMachine):
     def state_is_that_of_its_event(self) -> None:
         if hasattr(self, "program"):
             cluster = self.program.cluster
-            assert mark(cluster) == self.program.marks[cluster.events]
+            assert mark(cluster) == self.program.marks[cluster.event_count]
 
 
 TestHistory = History.TestCase
@@ -228,9 +228,9 @@ def test_undone_events_can_be_redone_until_the_run_diverges() -> None:
     cluster = settled(el.Raft(3))
     cluster.crash("leader")
     cluster.run_for(500)
-    last, state = cluster.events, whole_state(cluster)
+    last, state = cluster.event_count, whole_state(cluster)
     cluster.undo(last)
-    assert (cluster.now, cluster.events, cluster.last_event) == (0.0, 0, last)
+    assert (cluster.now, cluster.event_count, cluster.last_event) == (0.0, 0, last)
     cluster.seek(last)
     assert whole_state(cluster) == state
     cluster.undo(10)
@@ -297,9 +297,9 @@ def test_copies_are_equal_and_independent(protocol: Any, copied: Any) -> None:
     cluster.crash(1)
     assert whole_state(other) == whole_state(cluster)
     assert len(seen) > 10
-    other.undo(other.events)
-    assert other.events == 0
-    assert cluster.events > 0
+    other.undo(other.event_count)
+    assert other.event_count == 0
+    assert cluster.event_count > 0
 
 
 def test_a_pickle_does_not_grow_with_the_run() -> None:
@@ -395,7 +395,7 @@ def test_memory_of_a_long_history_stays_bounded_in_copies() -> None:
     marks = {}
     for _ in range(60):
         cluster.run(max_events=500)
-        marks[cluster.events] = cluster.fingerprint
+        marks[cluster.event_count] = cluster.fingerprint
     for event in reversed(list(marks)):
         cluster.seek(event)
         assert cluster.fingerprint == marks[event]
@@ -406,11 +406,11 @@ def test_max_events_is_respected_after_a_replay() -> None:
     cluster.run(max_events=500)
     for other in (pickle.loads(pickle.dumps(cluster)), cluster.trace.replay()):
         other.run(max_events=20)
-        assert other.events == cluster.events + 20
-    events = cluster.events
+        assert other.event_count == cluster.event_count + 20
+    events = cluster.event_count
     cluster.seek(events // 2)
     cluster.run(max_events=7)
-    assert cluster.events == events // 2 + 7
+    assert cluster.event_count == events // 2 + 7
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -429,9 +429,9 @@ def test_reading_the_trace_does_not_change_it(seed: int) -> None:
             clusters = {name: cluster.fork() for name, cluster in clusters.items()}
         for name, cluster in clusters.items():
             if what == 1:
-                cluster.undo(min(back, cluster.events))
+                cluster.undo(min(back, cluster.event_count))
             elif what == 2:
-                cluster.seek(min(cluster.events + ahead, cluster.last_event))
+                cluster.seek(min(cluster.event_count + ahead, cluster.last_event))
             elif what == 3:
                 cluster.run_for(ms)
             elif what == 4:
@@ -439,7 +439,7 @@ def test_reading_the_trace_does_not_change_it(seed: int) -> None:
             else:
                 cluster.run(max_events=events)
             if chance < looks[name]:
-                assert len(cluster.trace) > 0 or cluster.events == 0
+                assert len(cluster.trace) > 0 or cluster.event_count == 0
     for ends in [*all_ends, clusters]:
-        found = {name: (c.trace.hash, len(c.trace), c.events) for name, c in ends.items()}
+        found = {name: (c.trace.hash, len(c.trace), c.event_count) for name, c in ends.items()}
         assert len(set(found.values())) == 1, f"seed {seed}: {found}"

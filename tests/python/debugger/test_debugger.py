@@ -70,7 +70,7 @@ def test_an_action_in_the_past_keeps_the_old_future_as_a_branch() -> None:
     s = session()
     cluster = s.cluster
     ask(s, "run_to", what="leader")
-    end, kept = cluster.events, cluster.fingerprint
+    end, kept = cluster.event_count, cluster.fingerprint
     ask(s, "seek", event=3)
     reply = ask(s, "act", actions=[{"action": "crash", "node": 2}])
     assert s.cluster is cluster
@@ -87,7 +87,7 @@ def test_an_action_in_the_past_keeps_the_old_future_as_a_branch() -> None:
 def test_two_branches_are_compared_from_where_they_diverge() -> None:
     s = session()
     ask(s, "run_to", what="leader")
-    parted = s.cluster.events
+    parted = s.cluster.event_count
     ask(s, "fork")
     ask(s, "act", actions=[{"action": "cut", "sender": [1], "receiver": [2], "both_ways": True}])
     s.branches[0].run(max_events=3)
@@ -128,7 +128,7 @@ def test_bookmarks_round_trip(tmp_path: Path) -> None:
 def test_a_fork_starts_an_independent_branch_at_the_current_event() -> None:
     s = session()
     ask(s, "run_to", what="leader")
-    end = s.cluster.events
+    end = s.cluster.event_count
     ask(s, "seek", event=4)
     reply = ask(s, "fork")
     assert (reply["branch"], reply["last"], reply["timeline"]["starts"][-1][0]) == (1, 4, 1)
@@ -154,13 +154,13 @@ def test_advance_replays_recorded_events_before_it_simulates_new_ones() -> None:
     assert s.cluster.trace.hash == recorded.hash
     ask(s, "advance", to_ms=600)
     assert s.cluster.now == 600
-    assert s.cluster.events > recorded.columns["step"][-1]
+    assert s.cluster.event_count > recorded.columns["step"][-1]
 
 
 def test_the_animation_preview_matches_the_run_and_changes_nothing() -> None:
     s = session()
     animation = ask(s, "animation", event=0)
-    assert s.cluster.events == 0
+    assert s.cluster.event_count == 0
     assert animation["ahead"]
     assert animation["states"][0] == ask(s, "state")["snapshot"]
     state, states = animation["states"][0], [animation["states"][0]]
@@ -222,7 +222,7 @@ def test_observers_see_each_new_event_once_and_cannot_reenter() -> None:
     ask(s, "animation", event=0)
     ask(s, "run_to", what="leader")
     ask(s, "act", actions=[{"action": "crash", "node": 1}])
-    assert seen == [(step, True) for step in range(1, s.cluster.events + 1)]
+    assert seen == [(step, True) for step in range(1, s.cluster.event_count + 1)]
 
 
 def test_a_search_that_finds_nothing_leaves_the_run_where_it_is() -> None:
@@ -276,7 +276,7 @@ def test_a_batch_of_actions_is_atomic() -> None:
     reply = s.answer({"do": "act", "actions": [{"action": "crash", "node": 1},
                                                {"action": "crash", "node": 9}]})  # fmt: skip
     assert "error" in reply
-    assert s.cluster.events == 6
+    assert s.cluster.event_count == 6
     assert s.cluster.journal() == []
 
 
@@ -331,7 +331,7 @@ def test_the_file_has_every_state_and_the_trace_itself(protocol: Any, tmp_path: 
     trace = cluster.trace
     trace.to_html(tmp_path / "run.html")
     lines = data_of((tmp_path / "run.html").read_text(encoding="utf-8"))
-    rows, events = len(trace), cluster.events
+    rows, events = len(trace), cluster.event_count
     states = [json.loads(line) for line in lines[1 + rows : 2 + rows + events]]
     state: dict[str, Any] = {}
     live = Session(cluster)

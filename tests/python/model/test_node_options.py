@@ -27,7 +27,7 @@ def test_only_the_named_node_gets_the_options() -> None:
 def test_changes_add_up_survive_a_crash_and_can_be_undone(tmp_path: Path) -> None:
     cluster = el.Cluster(el.Raft(3), options=HASTY, seed=1)
     cluster.run_for(100)
-    before, events = cluster.fingerprint, cluster.events
+    before, events = cluster.fingerprint, cluster.event_count
     cluster.set_options(3, heartbeat_interval_ms=7)
     cluster.crash(3, restart_after_ms=1)
     assert cluster.run_until_leader().node == 3

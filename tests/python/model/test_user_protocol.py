@@ -577,7 +577,7 @@ def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
     elif drive == "at":
         twin.at(twin.now + 0.001, el.actions.fire(2, "tick"))
     assert len(cluster.trace.columns["step"]) == len(cluster.trace)
-    twin.run(max_events=cluster.events - twin.events)
+    twin.run(max_events=cluster.event_count - twin.event_count)
     if twin.now < cluster.now:
         twin.run(cluster.now, max_events=0)
     assert whole_state(cluster)["trace"] == whole_state(twin)["trace"]
@@ -626,7 +626,7 @@ def test_an_observers_exception_is_raised_after_the_event_completes() -> None:
     end = cluster.observe(stumble)
     with pytest.raises(HandlerError):
         cluster.run_for(1000)
-    assert cluster.events == 20
+    assert cluster.event_count == 20
     end()
     twin = el.Cluster(PythonRaft(3), seed=1)
     twin.run(max_events=20)
@@ -1032,7 +1032,7 @@ def test_a_livelock_at_one_instant_ends_the_run() -> None:
     cluster = el.Cluster(ZeroDelayTimer(2), seed=1, record=False)
     with pytest.raises(RuntimeError, match=r"events at 5\.000 ms: time stands still\. Does"):
         cluster.run_for(1000)
-    assert 100_000 <= cluster.events < 150_000
+    assert 100_000 <= cluster.event_count < 150_000
     assert cluster.now == 5.0
     assert not cluster.run(max_events=500)  # a smaller limit stops it without an error
     assert cluster.now == 5.0

@@ -141,7 +141,7 @@ def test_catalogue_describes_every_protocol() -> None:
 
 def golden_runs(name: str) -> dict[str, str]:
     clusters = golden_clusters(name)
-    return {run: f"{c.trace.hash} after {c.events} events" for run, c in clusters.items()}
+    return {run: f"{c.trace.hash} after {c.event_count} events" for run, c in clusters.items()}
 
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
@@ -263,7 +263,7 @@ def test_heartbeats_slower_than_the_timeout_are_allowed_with_a_warning(name: str
         protocol = el.protocols.make_protocol(name, 5, LATE[name])
     cluster = el.Cluster(protocol, seed=4)
     cluster.run(until=20_000)
-    assert cluster.events < 100_000
+    assert cluster.event_count < 100_000
     assert cluster.metrics["first_leader_ms"] is not None
     assert cluster.violations == []
     below = type(protocol)(5, **{option: value - 1})

@@ -29,7 +29,7 @@ def run(**options: Any) -> el.sweeps.Sweep:
 
 def count_events(cluster: el.Cluster, until_ms: float) -> dict[str, float]:
     cluster.run(until=until_ms)
-    return {"events": cluster.events}
+    return {"events": cluster.event_count}
 
 
 class ReversingExecutor(Executor):

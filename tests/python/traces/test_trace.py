@@ -491,7 +491,7 @@ def test_views_do_not_change_when_the_cluster_does() -> None:
     for _ in range(40):
         cluster.run(max_events=rng.randint(1, 80))
         keep(cluster.trace)
-        cluster.undo(rng.randint(0, min(60, cluster.events)))
+        cluster.undo(rng.randint(0, min(60, cluster.event_count)))
         keep(cluster.trace)
         if rng.random() < 0.3:
             cluster.crash("random", restart_after_ms=50)
@@ -569,7 +569,7 @@ def test_rows_name_what_happened() -> None:
     at = next(i for i in range(len(trace)) if trace.row(i) == request)
     assert trace.message(at) == request["fields"]
     assert trace.message(0) is None
-    assert trace.row(-1)["step"] == cluster.events
+    assert trace.row(-1)["step"] == cluster.event_count
     for index in (len(trace), -len(trace) - 1):
         with pytest.raises(IndexError, match=f"row {index} of a trace"):
             trace.row(index)
@@ -578,9 +578,9 @@ def test_rows_name_what_happened() -> None:
     vote = rows(trace, note="grants_vote")[-1]
     assert vote["fields"] == {"candidate": cluster.leader, "term": 2}
     assert f"node {vote['node']} {vote['text']}" in str(trace)
-    assert len(list(trace.lines(details=False))) == cluster.events < len(list(trace.lines()))
+    assert len(list(trace.lines(details=False))) == cluster.event_count < len(list(trace.lines()))
     assert repr(trace) == (
-        f"Trace(raft, nodes=3, seed=7, events={cluster.events}, rows={len(trace)}, "
+        f"Trace(raft, nodes=3, seed=7, events={cluster.event_count}, rows={len(trace)}, "
         f"end_ms={cluster.now:.3f})"
     )
     page = trace._repr_html_()

@@ -294,7 +294,7 @@ def test_a_misspelt_package_attribute_gets_a_suggestion() -> None:
 
 def test_an_exception_in_a_users_function_propagates_unchanged() -> None:
     def broken(cluster: el.Cluster) -> bool:
-        return cluster.events < None  # type: ignore[operator]
+        return cluster.event_count < None  # type: ignore[operator]
 
     with pytest.raises(TypeError, match="not supported between") as raised:
         el.Cluster(RAFT, seed=1).run(until=broken)
