@@ -272,10 +272,10 @@ def _read_logs(data: bytes) -> bool:
         cluster._ids, cluster._quorum, cluster._read = {"1f": 1}, {2888: 1}, {}
         cluster._processes = type("Processes", (), {"log": lambda self, name: log})()
         recorder = Recorder("x", 3, {})
-        for sight in cluster._observations(1):
-            assert isinstance(sight, RoleObservation)
+        for seen in cluster._observations(1):
+            assert isinstance(seen, RoleObservation)
             taken = True
-            recorder.view(sight.wall_ns, 1, sight.role, sight.leader, sight.epoch)
+            recorder.view(seen.wall_ns, 1, seen.role, seen.leader, seen.epoch)
         trace = recorder.trace(2**62)
         assert str(trace).replace("\n", "").isprintable()
         trace.columns  # noqa: B018

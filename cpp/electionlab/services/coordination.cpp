@@ -240,7 +240,7 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
 
 void Service::fire(const std::vector<Change>& changes) {
     for (const Change& change : changes) {
-        for (Connection& c : desk_.connections) {
+        for (Connection& c : connection_table_.connections) {
             if (remove_fired_watches(c.watches, change.type, change.path)) {
                 send_event(c, change.type, change.path);
             }
@@ -280,24 +280,25 @@ void Service::restore_watches(Connection& c, const Connect& m) {
 // --- sessions ------------------------------------------------------------------------------------
 
 void Service::start() {
-    desk_.connections.clear();
+    connection_table_.connections.clear();
     for (const Session& session : db_.sessions) {
-        desk_.connections.push_back(
+        connection_table_.connections.push_back(
             {.session = session.id, .ticks_left = options_.session_ticks(), .watches = {}});
     }
 }
 
 Connection* Service::find(SessionId session) {
     const auto place =
-        std::lower_bound(desk_.connections.begin(), desk_.connections.end(), session,
-                         [](const Connection& c, SessionId s) { return c.session < s; });
-    return place != desk_.connections.end() && place->session == session ? &*place : nullptr;
+        std::lower_bound(connection_table_.connections.begin(), connection_table_.connections.end(),
+                         session, [](const Connection& c, SessionId s) { return c.session < s; });
+    return place != connection_table_.connections.end() && place->session == session ? &*place
+                                                                                     : nullptr;
 }
 
 SessionId Service::open_session(NodeId client) {
     const SessionId session = ++db_.zxid;
     db_.sessions.own().push_back({session, client});
-    desk_.connections.push_back(
+    connection_table_.connections.push_back(
         {.session = session, .ticks_left = options_.session_ticks(), .watches = {}});
     work_.persist = true;
     return session;
@@ -307,7 +308,8 @@ SessionId Service::open_session(NodeId client) {
 void Service::end_session(SessionId session) {
     const Zxid zxid = ++db_.zxid;
     std::erase_if(db_.sessions.own(), [&](const Session& s) { return s.id == session; });
-    std::erase_if(desk_.connections, [&](const Connection& c) { return c.session == session; });
+    std::erase_if(connection_table_.connections,
+                  [&](const Connection& c) { return c.session == session; });
     std::vector<Op> ops;
     for (const Znode& znode : db_.znodes) {
         if (znode.owner == session) {
@@ -325,7 +327,7 @@ void Service::end_session(SessionId session) {
 
 void Service::tick() {
     std::vector<SessionId> silent;
-    for (Connection& c : desk_.connections) {
+    for (Connection& c : connection_table_.connections) {
         if (--c.ticks_left == 0) {
             silent.push_back(c.session);
         }

@@ -23,9 +23,9 @@
 //              restart is never mistaken for a current one.
 //
 // A protocol that uses this service keeps a `Database` on its disk. In its memory, it keeps a
-// `Desk` (the service's volatile state) and a `Client`. The protocol needs the messages below and
-// the timers `tick`, `ping` and `silence`. The service and the client record their effects in
-// `ServiceEffects` and `ClientEffects`, and `apply_effects` performs those effects.
+// `ConnectionTable` (the service's volatile state) and a `Client`. The protocol needs the messages
+// below and the timers `tick`, `ping` and `silence`. The service and the client record their
+// effects in `ServiceEffects` and `ClientEffects`, and `apply_effects` performs those effects.
 #pragma once
 
 #include <cstdint>
@@ -353,9 +353,9 @@ struct Connection {
 };
 
 /// The volatile state of the service, which is lost in a crash.
-struct Desk {
+struct ConnectionTable {
     std::vector<Connection> connections;  ///< one for each session, sorted by session id
-    EL_FIELDS(Desk, connections)
+    EL_FIELDS(ConnectionTable, connections)
 };
 
 /// The effects that the service requests while it handles one input.
@@ -365,11 +365,13 @@ struct ServiceEffects {
     bool persist = false;
 };
 
-/// The service's logic, which operates on its durable `Database` and its volatile `Desk`.
+/// The service's logic, which operates on its durable `Database` and its volatile
+/// `ConnectionTable`.
 class Service {
  public:
-    Service(Database& database, Desk& desk, const SessionOptions& options, ServiceEffects& work)
-        : db_(database), desk_(desk), options_(options), work_(work) {}
+    Service(Database& database, ConnectionTable& connection_table, const SessionOptions& options,
+            ServiceEffects& work)
+        : db_(database), connection_table_(connection_table), options_(options), work_(work) {}
 
     /// Starts or restarts the service. No client is connected, and every session gets its full
     /// timeout.
@@ -412,7 +414,7 @@ class Service {
     void restore_watches(Connection& c, const Connect& m);
 
     Database& db_;
-    Desk& desk_;
+    ConnectionTable& connection_table_;
     const SessionOptions& options_;
     ServiceEffects& work_;
 };

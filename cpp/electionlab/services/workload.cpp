@@ -224,7 +224,7 @@ class WithWorkload final : private Types, public AnyProtocol {
           election_(election),
           description_(election.describe()),
           name_(std::string(description_.about.name) + "_with_workload"),
-          title_(std::string(description_.about.title) + ", at work on a resource"),
+          title_(std::string(description_.about.title) + ", with a workload"),
           next_job_(static_cast<std::uint32_t>(description_.timers.size())),
           write_(next_job_ + 1) {
         complete_description();

@@ -53,7 +53,7 @@ Value measures_to_value(const Monitor& monitor, Instant now) {
         {"false_elections", m.false_elections},
         {"failures_survived", m.failures_survived},
         {"candidacies", m.candidacies},
-        {"epochs_stood", m.epochs_stood},
+        {"epochs_with_candidates", m.epochs_with_candidates},
         {"epochs_won", m.epochs_won},
         {"split_votes", m.split_votes}};
 }
@@ -141,7 +141,7 @@ Value faults_to_value(const FaultCounts& counts) {
                        {"disks_lost", counts.disks_lost},
                        {"events_held_by_pause", counts.held_by_pause},
                        {"events_held_by_load", counts.held_by_load},
-                       {"timers_on_odd_clocks", counts.timers_on_odd_clocks}};
+                       {"timers_on_drifting_clocks", counts.timers_on_drifting_clocks}};
 }
 
 }  // namespace electionlab

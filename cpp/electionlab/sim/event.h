@@ -74,7 +74,7 @@ struct FaultCounts {
     /// The number of events that were queued at a busy node or that took processing time. An event
     /// that did both is counted once.
     std::int64_t held_by_load = 0;
-    std::int64_t timers_on_odd_clocks = 0;  ///< timers set on a clock that drifts
+    std::int64_t timers_on_drifting_clocks = 0;  ///< timers set on a clock that drifts
 };
 
 }  // namespace electionlab

@@ -213,7 +213,7 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
         return;
     }
     record->contested = true;
-    ++measures_.epochs_stood;
+    ++measures_.epochs_with_candidates;
     if (record->won) {
         ++measures_.epochs_won;
     } else if (after.epoch < last_contested_epoch_) {

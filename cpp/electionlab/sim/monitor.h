@@ -77,8 +77,8 @@ struct Measures {
     std::int64_t false_elections = 0;
     /// How often a node became a candidate, or ran for election again in a new epoch.
     std::int64_t candidacies = 0;
-    std::int64_t epochs_stood = 0;  ///< epochs that had a candidate
-    std::int64_t epochs_won = 0;    ///< epochs that had a candidate and a leader
+    std::int64_t epochs_with_candidates = 0;  ///< epochs that had a candidate
+    std::int64_t epochs_won = 0;              ///< epochs that had a candidate and a leader
     /// The number of failed elections. These are epochs that had a candidate but no leader, and
     /// were followed by a candidacy in a later epoch.
     std::int64_t split_votes = 0;

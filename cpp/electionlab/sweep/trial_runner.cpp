@@ -182,7 +182,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.no_connected_leader_ms[row] = lasted(&Measures::no_connected_leader);
     table.split_brain_ms[row] = lasted(&Measures::split_brain);
     table.candidacies[row] = after.candidacies - before.candidacies;
-    table.rounds[row] = after.epochs_stood - before.epochs_stood;
+    table.rounds[row] = after.epochs_with_candidates - before.epochs_with_candidates;
     table.split_votes[row] = after.split_votes - before.split_votes;
     table.leaderships[row] = after.leaderships - before.leaderships;
     table.leader_changes[row] = after.leader_changes - before.leader_changes;

@@ -24,7 +24,7 @@ _MEMBERS = 7
     - all survivors list the znodes, and all but the new leader set a new watch.
 """)
 def _judge_requests(answer: int) -> Judgement:
-    recipe = PROTOCOLS["zk_recipe"](nodes=12, watch="leader", look_interval_ms=0)
+    recipe = PROTOCOLS["zk_recipe"](nodes=12, watch="leader", poll_interval_ms=0)
     cluster = Cluster(recipe, seed=1, initial_leader=1)
     cluster.run(until=100)
     cluster.crash(1)

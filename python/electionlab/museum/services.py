@@ -91,7 +91,7 @@ def who_finds_an_ensemble_joins_it(state: CheckedState) -> bool:
 
 
 def _recipe(nodes: int, *mutations: str, **options: Any) -> Protocol:
-    return ZkRecipe(nodes, look_interval_ms=0, mutations=set(mutations), **_SESSIONS, **options)
+    return ZkRecipe(nodes, poll_interval_ms=0, mutations=set(mutations), **_SESSIONS, **options)
 
 
 def _with_one_job(protocol: Protocol, fencing: str) -> Protocol:

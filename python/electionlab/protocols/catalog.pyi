@@ -395,7 +395,7 @@ class ZkRecipe(Protocol):
         watch: The znode that a waiting member watches: its predecessor's, or the leader's, which wakes all of them at once. One of 'predecessor', 'leader'. Default 'predecessor'.
         step_down_on_disconnect: Whether a leader stops acting while it is disconnected (Curator's LeaderLatch does), or only when it learns that its session has expired. Default True.
         protected_create: Whether a member that lost the reply to its create looks for its znode, by the guid in the name, before it makes another. Default True.
-        look_interval_ms: How often a follower lists the znodes to find out who leads. With 0, it does so only when a watch fires. Default 50.
+        poll_interval_ms: How often a follower lists the znodes to find out who leads. With 0, it does so only when a watch fires. Default 50.
         mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
 
     Raises:
@@ -415,7 +415,7 @@ class ZkRecipe(Protocol):
         watch: str = 'predecessor',
         step_down_on_disconnect: bool = True,
         protected_create: bool = True,
-        look_interval_ms: float = 50.0,
+        poll_interval_ms: float = 50.0,
         mutations: Collection[str] = (),
     ) -> None: ...
 

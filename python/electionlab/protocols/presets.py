@@ -182,7 +182,7 @@ presets: Mapping[str, Preset] = _Presets(
                 "connect_timeout_ms": (13_333, 14_333),
                 "step_down_on_disconnect": True,
                 "protected_create": True,
-                "look_interval_ms": 2000,
+                "poll_interval_ms": 2000,
             },
             source="CuratorFrameworkFactory: curator-default-session-timeout=60000, which a "
             "server with tickTime=2000 cuts to maxSessionTimeout = 20 ticks = 40000 ms; "

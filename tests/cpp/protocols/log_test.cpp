@@ -33,7 +33,7 @@ struct Bare {
     static View view(const State<Bare>& s, int) { return s.memory.view; }
 };
 static_assert(check_fields<Bare::Entry>());
-using BarePromises = LogInvariants<Bare>;
+using BareInvariants = LogInvariants<Bare>;
 
 /// Whether `leader_append_only` holds after a faulty handler has emptied the node's log.
 template <class P>
@@ -104,7 +104,7 @@ TEST_CASE("log: the fast check of log matching agrees with its definition", "[lo
             }
         }
     }
-    const auto log_matching = BarePromises::properties().at(1).holds;
+    const auto log_matching = BareInvariants::properties().at(1).holds;
     const std::array<View, 2> views{};
     for (const auto& a : logs) {
         for (const auto& b : logs) {
@@ -121,13 +121,13 @@ TEST_CASE("log: the fast check of log matching agrees with its definition", "[lo
 
 TEST_CASE("log: the ghost state records a leader that commits and steps down at once", "[log]") {
     State<Bare> s{{{1, 71}, {1, 72}}, {{Role::leader, 1, 1}, 0, {}}};
-    BarePromises::watch(s, 0, [&] { s.memory = {{Role::follower, no_node, 1}, 1, {}}; });
+    BareInvariants::watch(s, 0, [&] { s.memory = {{Role::follower, no_node, 1}, 1, {}}; });
     const GhostState<Bare::Entry> recorded{s.disk.prefix(1), 1};
-    BarePromises::watch(s, 0, [&] { s.disk.truncate(1); });  // a follower may truncate its log
-    BarePromises::forget(s, false);
+    BareInvariants::watch(s, 0, [&] { s.disk.truncate(1); });  // a follower may truncate its log
+    BareInvariants::forget(s, false);
     CHECK(s.memory.ghost == recorded);
     s.memory.committed = 1;
-    BarePromises::watch(s, 0, [&] { s.disk = {{2, 99}}; });
+    BareInvariants::watch(s, 0, [&] { s.disk = {{2, 99}}; });
     CHECK(s.memory.ghost.dropped);
 }
 

@@ -24,14 +24,14 @@ namespace {
 struct Bench {
     SessionOptions options;
     Database db = make_database({{"/a", "first"}});
-    Desk desk;
+    ConnectionTable connection_table;
     ServiceEffects work;
     std::vector<Call> calls = std::vector<Call>(9);
 
     Bench() { service().start(); }
     Service service() {
         work = {};
-        return {db, desk, options, work};
+        return {db, connection_table, options, work};
     }
     template <class Kind>
     std::vector<std::pair<NodeId, Kind>> sent() const {
@@ -323,7 +323,7 @@ TEST_CASE(
     for (int i = 0; i < 6; ++i) {
         b.tick();
     }
-    b.desk = {};  // a crash loses the volatile state
+    b.connection_table = {};  // a crash loses the volatile state
     b.service().start();
     for (int i = 0; i < 6; ++i) {
         b.tick();

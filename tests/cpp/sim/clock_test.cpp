@@ -69,7 +69,7 @@ TEST_CASE("clock: a timer on a clock that runs 10 % fast expires after 1/1.1 of 
     CHECK(s.role(1) == Role::follower);
     s.until(100);
     CHECK(s.role(1) == Role::candidate);
-    CHECK(s.faults().timers_on_odd_clocks >= 1);
+    CHECK(s.faults().timers_on_drifting_clocks >= 1);
 }
 
 TEST_CASE("clock: a timer is accurate to the nanosecond at any clock rate", "[sim][clock][fault]") {

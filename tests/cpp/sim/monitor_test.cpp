@@ -214,7 +214,7 @@ TEST_CASE("measures: a term without a winner is a split vote once a later term h
     t.set_view(30, 1, Role::leader, 1, 2);
     t.set_view(40, 3, Role::candidate, no_node, 3);
     CHECK(t.monitor.measures().split_votes == 1);  // term 2 was won
-    CHECK(t.monitor.measures().epochs_stood == 3);
+    CHECK(t.monitor.measures().epochs_with_candidates == 3);
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.measures().candidacies == 4);
 }
@@ -231,7 +231,7 @@ TEST_CASE("measures: a term that is won after a later term began is not a split 
     CHECK(t.monitor.measures().split_votes == 0);
     CHECK(t.monitor.measures().epochs_won == 1);
     t.set_view(30, 2, Role::leader, 2, 2);
-    CHECK(t.monitor.measures().epochs_stood == 2);
+    CHECK(t.monitor.measures().epochs_with_candidates == 2);
     CHECK(t.monitor.measures().epochs_won == 2);
     CHECK(t.monitor.measures().split_votes == 0);
 }
@@ -246,18 +246,18 @@ TEST_CASE("measures: failed candidacies in a minority do not hide the majority's
     for (const Epoch term : {2, 3, 4}) {
         t.set_view(10 * term, 5, Role::candidate, no_node, term);
     }
-    CHECK(t.monitor.measures().epochs_stood == 3);
+    CHECK(t.monitor.measures().epochs_with_candidates == 3);
     CHECK(t.monitor.measures().split_votes == 2);  // term 4 may still be won
     t.set_view(50, 1, Role::down, no_node, 0);
     t.set_view(60, 2, Role::candidate, no_node, 2);
     t.set_view(70, 2, Role::leader, 2, 2);
-    CHECK(t.monitor.measures().epochs_stood == 3);
+    CHECK(t.monitor.measures().epochs_with_candidates == 3);
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.measures().split_votes == 1);
     t.set_view(80, 2, Role::down, no_node, 0);
     t.set_view(90, 3, Role::candidate, no_node, 3);
     t.set_view(95, 3, Role::leader, 3, 3);
-    CHECK(t.monitor.measures().epochs_stood == 3);
+    CHECK(t.monitor.measures().epochs_with_candidates == 3);
     CHECK(t.monitor.measures().epochs_won == 2);
     CHECK(t.monitor.measures().split_votes == 0);
     CHECK(t.monitor.measures().candidacies == 5);
@@ -271,7 +271,7 @@ TEST_CASE("measures: an older epoch whose first candidate comes late is still co
     t.all_start();
     t.set_view(10, 2, Role::candidate, no_node, 7);
     t.set_view(20, 1, Role::candidate, no_node, 4);
-    CHECK(t.monitor.measures().epochs_stood == 2);
+    CHECK(t.monitor.measures().epochs_with_candidates == 2);
     CHECK(t.monitor.measures().split_votes == 1);
     t.set_view(30, 1, Role::leader, 1, 4);
     CHECK(t.monitor.measures().epochs_won == 1);
@@ -294,20 +294,20 @@ TEST_CASE("measures: hundreds of thousands of epochs are counted, in bounded mem
             t.set_view(term, 1, Role::follower, no_node, term);
         }
     }
-    CHECK(t.monitor.measures().epochs_stood == last);
+    CHECK(t.monitor.measures().epochs_with_candidates == last);
     CHECK(t.monitor.measures().epochs_won == last / 3);
     CHECK(t.monitor.measures().split_votes == last - last / 3);
     CHECK(t.monitor.epochs_kept() <= Monitor::max_epochs_kept);
     t.set_view(last, 2, Role::candidate, no_node, last - 1);  // a recent epoch is still on record
-    CHECK(t.monitor.measures().epochs_stood == last);
+    CHECK(t.monitor.measures().epochs_with_candidates == last);
     t.set_view(last, 2, Role::leader, 2, last);
     CHECK(t.monitor.violations().size() == 1);  // node 1 already led that epoch
     t.set_view(last, 2, Role::candidate, no_node, last + 1);
     t.set_view(last, 2, Role::candidate, no_node, last + 2);
     t.set_view(last, 2, Role::follower, no_node, last + 2);
-    const auto before = t.monitor.measures().epochs_stood;
+    const auto before = t.monitor.measures().epochs_with_candidates;
     t.set_view(last, 3, Role::candidate, no_node, 5);  // this epoch's record has been discarded
-    CHECK(t.monitor.measures().epochs_stood == before);
+    CHECK(t.monitor.measures().epochs_with_candidates == before);
 }
 
 TEST_CASE("measures: if no candidate is seen, the election counts as the detection",

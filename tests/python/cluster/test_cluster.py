@@ -265,7 +265,7 @@ def test_an_adversary_can_prevent_every_election() -> None:
         cluster.step()
     assert cluster.leader is None
     assert cluster.metrics["epochs_won"] == 0
-    assert cluster.metrics["epochs_stood"] > 5
+    assert cluster.metrics["epochs_with_candidates"] > 5
     assert cluster.run_until_leader()
 
 

@@ -201,7 +201,7 @@ def test_clock_cpu_and_disk_faults_take_effect() -> None:
     cluster.set_clock(writer, drift_ppm=5000)
     cluster.run_for(2000)
     assert cluster.fault_report["events_held_by_load"] > 0
-    assert cluster.fault_report["timers_on_odd_clocks"] > 0
+    assert cluster.fault_report["timers_on_drifting_clocks"] > 0
     writes = [r for r in rows(cluster.trace, kind="write", node=writer) if "other_ns" in r]
     assert writes
     assert all(40e6 <= r["other_ns"] - r["time_ns"] <= 150e6 for r in writes)

@@ -31,7 +31,7 @@ FEW = el.checker.Bounds(depth=3, copies=1)
 HELD: dict[str, Callable[[], Any]] = {
     "cluster": with_leader,
     "cluster with a resource": lambda: with_leader(resource=el.Resource()),
-    "protocol at work": lambda: el.Bully(3).with_workload(el.Resource(fencing="none")),
+    "protocol with a workload": lambda: el.Bully(3).with_workload(el.Resource(fencing="none")),
     "trace": lambda: with_leader(resource=el.Resource()).trace,
     "leader": lambda: with_leader().run_until_leader(),
     "no leader": lambda: el.types.NoLeader("why", 1.0),
@@ -52,7 +52,7 @@ HELD: dict[str, Callable[[], Any]] = {
     "cases": lambda: dict(el.classroom.cases),
     "case result": lambda: el.classroom.cases["herd"].run(runs=1),
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
-    "sweep at work": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
+    "sweep with a workload": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),
     "eventual": lambda: el.checker.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
     "state graph": lambda: el.checker.state_graph(el.LeLann(2)),

@@ -165,7 +165,7 @@ def test_random_programs_keep_the_history_consistent() -> None:
         "when", "at_random", "messages_lost", "messages_duplicated", "messages_held_up",
         "messages_overtaken",
         "messages_cut", "messages_to_down_nodes", "messages_unsent", "writes_lost", "disks_lost",
-        "events_held_by_pause", "events_held_by_load", "timers_on_odd_clocks",
+        "events_held_by_pause", "events_held_by_load", "timers_on_drifting_clocks",
     ]  # fmt: skip
     assert [kind for kind in kinds if not done.get(kind)] == []
 

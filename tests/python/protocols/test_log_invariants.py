@@ -19,7 +19,9 @@ INVARIANTS = [
 ]
 NAMES = ["multi_paxos", "raft_log", "viewstamped", "zab"]
 each_protocol = pytest.mark.parametrize("name", NAMES)
-with_and_without_work = pytest.mark.parametrize("work", [False, True], ids=["alone", "at work"])
+with_and_without_work = pytest.mark.parametrize(
+    "work", [False, True], ids=["alone", "with a workload"]
+)
 
 
 def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:

@@ -121,7 +121,7 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Election& m, Effe
 
 void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, Effects& effects) {
     effects.send(from, Ack{m.number});
-    if (m.told.contains(ctx.self)) {
+    if (m.visited.contains(ctx.self)) {
         effects.note(
             "[discards_announcement] discards the announcement because it has forwarded it before");
         return;
@@ -131,7 +131,7 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, E
         "announcement",
         m.leader);
     follow(s, ctx, m.leader, effects);
-    forward(s, ctx, m.leader, m.told.with(ctx.self), effects);
+    forward(s, ctx, m.leader, m.visited.with(ctx.self), effects);
 }
 
 void Ring::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effects) {

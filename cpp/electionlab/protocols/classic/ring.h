@@ -91,12 +91,12 @@ struct Ring {
         std::int64_t number = 0;
         EL_FIELDS(Election, visited, number)
     };
-    /// Announces the leader. `told` lists the nodes that have already received the announcement.
+    /// Announces the leader. `visited` lists the nodes that have already received the announcement.
     struct Coordinator {
         NodeId leader = no_node;
-        IdList told;
+        IdList visited;
         std::int64_t number = 0;
-        EL_FIELDS(Coordinator, leader, told, number)
+        EL_FIELDS(Coordinator, leader, visited, number)
     };
     /// Acknowledges the ELECTION or COORDINATOR with this sequence number, and so shows that the
     /// acknowledging node is alive.

@@ -282,7 +282,7 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
     effects.note("[learns_value_chosen] learns that {value} is chosen because a quorum accepted it",
                  proposal.value);
     learn(s, proposal, effects);
-    if (ctx.options.learning == Learning::told) {
+    if (ctx.options.learning == Learning::announced) {
         effects.broadcast(Chosen{proposal});
     }
 }

@@ -31,7 +31,7 @@ namespace electionlab {
 
 /// How the nodes learn which value was chosen ("Paxos Made Simple", section 2.3).
 enum class Learning : std::uint8_t {
-    told,       ///< acceptances go to the proposer, which tells all nodes
+    announced,  ///< acceptances go to the proposer, which tells all nodes
     proposer,   ///< acceptors answer the proposer, and no other node is told
     broadcast,  ///< every acceptor sends its acceptances to all nodes
 };
@@ -50,7 +50,7 @@ struct PaxosOptions {
     std::vector<std::int64_t> values;
     DurationRange backoff{ms(20), ms(100)};
     Duration round_timeout = ms(100);
-    Learning learning = Learning::told;
+    Learning learning = Learning::announced;
     Quorum prepare_quorum;
     Quorum accept_quorum;
     Mutations<PaxosMutation> mutations;

@@ -150,7 +150,7 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
     }
     effects.note("[releases_lease] steps down and releases its lease");
     effects.send(manager(ctx), Release{s.memory.token, ctx.clock});
-    s.memory.given_back = s.memory.token;
+    s.memory.released = s.memory.token;
     // Ignore answers that are still in flight, because they would make this node leader again.
     s.memory.since = ctx.clock + nanoseconds(1);
     forget_holder(s, effects);
@@ -187,7 +187,7 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
 // Release arrives. That holder then acts as leader again, so the manager must ignore the late
 // Release.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
-    const bool renewed = s.memory.asked_at != Instant{} && m.given_back_at < s.memory.asked_at;
+    const bool renewed = s.memory.asked_at != Instant{} && m.released_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
         effects.note("[gets_lease_back] gets the lease back from node {holder:node}", from);
         set_free(s, ctx, effects);
@@ -231,7 +231,7 @@ void Lease::on(State& s, const Context& ctx, NodeId, const Answer& m, Effects& e
         effects.note("[ignores_stale_lease] ignores a stale answer with number {token}", m.token);
         return;
     }
-    if (m.holder == ctx.self && m.token == s.memory.given_back) {
+    if (m.holder == ctx.self && m.token == s.memory.released) {
         effects.note(
             "[releases_lease_again] releases its lease again because the manager missed the first "
             "release");

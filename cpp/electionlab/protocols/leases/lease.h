@@ -92,8 +92,8 @@ struct Lease {
         Epoch token = 0;
         /// The holder's local time at the release. The manager ignores the release if the holder
         /// has since sent an Ask with a later timestamp.
-        Instant given_back_at{};
-        EL_FIELDS(Release, token, given_back_at)
+        Instant released_at{};
+        EL_FIELDS(Release, token, released_at)
     };
     using Message = std::variant<Ask, Answer, Release>;
 
@@ -122,9 +122,9 @@ struct Lease {
         /// Whether the manager has restarted and is waiting for any old lease to expire.
         bool waits = false;
         /// On a member, the fencing token of the last lease that it released.
-        Epoch given_back = 0;
+        Epoch released = 0;
         Instant asked_at;  ///< on the manager, the timestamp in the holder's latest Ask
-        EL_FIELDS(Memory, holder, token, until, since, waits, given_back, asked_at)
+        EL_FIELDS(Memory, holder, token, until, since, waits, released, asked_at)
     };
     using State = electionlab::State<Lease>;
     using Context = electionlab::Context<Options>;

@@ -79,7 +79,7 @@ View ZkLock::view(const State& s, const Context& ctx) {
     if (m.acts) {
         return {Role::leader, ctx.self, m.epoch};
     }
-    if (m.stands) {
+    if (m.is_candidate) {
         return {Role::candidate, no_node, 0};
     }
     return {Role::follower, m.leader, m.epoch};
@@ -121,7 +121,7 @@ void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects&
         effects.persist();
     }
     ServiceEffects work;
-    Service service(s.disk.service, s.memory.desk, ctx.options.sessions, work);
+    Service service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work);
     service.start();
     if (warm) {
         const Watch watch{WatchKind::data, lock_of(flavour)};
@@ -163,7 +163,7 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
 void ZkLock::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
         ServiceEffects work;
-        Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).tick();
+        Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work).tick();
         apply_effects(work, effects);
         effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
@@ -207,7 +207,8 @@ void ZkLock::on_message(State& s, const Context& ctx, NodeId from, const Message
         [&]<class Kind>(const Kind& m) {
             if constexpr (ForService<Kind>) {
                 ServiceEffects work;
-                Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).receive(from, m);
+                Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work)
+                    .receive(from, m);
                 apply_effects(work, effects);
             } else if constexpr (ForClient<Kind>) {
                 ClientEffects work;
@@ -285,7 +286,7 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             m.fencing = no_node;
             // `resigns` is deliberately not reset, so that a resignation continues after the node
             // has reconnected.
-            m.stands = false;
+            m.is_candidate = false;
             effects.cancel_timer(Timer::fence);
             if (m.acts && ctx.options.step_down_on_disconnect) {
                 work.notes.push_back(
@@ -304,7 +305,7 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             const bool yarn = ctx.options.flavour == LockFlavour::yarn;
             const bool gave_up = m.asked == Step::release || (yarn && m.resigns);
             Memory fresh;
-            fresh.desk = std::move(m.desk);
+            fresh.connection_table = std::move(m.connection_table);
             fresh.client = std::move(m.client);
             fresh.woken = m.woken;
             m = std::move(fresh);
@@ -326,7 +327,7 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             if (h.event.type == EventType::deleted) {
                 m.acts = m.holds = false;
                 m.leader = no_node;
-                m.stands = true;
+                m.is_candidate = true;
             }
             m.next = Step::read_lock;
             return;
@@ -351,7 +352,7 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         case Step::take:
             if (r.code != Code::ok) {
                 // Another node took the lock first, so read the lock to learn which node that is.
-                m.stands = false;
+                m.is_candidate = false;
                 m.next = Step::read_lock;
                 return;
             }
@@ -383,7 +384,7 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
             if (r.code != Code::ok) {
                 // Another node has written the breadcrumb znode, so this node must have lost the
                 // lock.
-                m.holds = m.stands = false;
+                m.holds = m.is_candidate = false;
                 m.next = Step::read_lock;
                 return;
             }
@@ -409,7 +410,7 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
     const bool kafka = ctx.options.flavour == LockFlavour::kafka;
     if (r.code == Code::no_node) {
         // The lock znode does not exist, so try to take the lock.
-        m.stands = true;
+        m.is_candidate = true;
         m.acts = m.holds = m.resigns = false;
         m.leader = no_node;
         m.next = kafka ? Step::read_epoch : Step::take;
@@ -424,7 +425,7 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
         return;
     }
     if (!m.holds) {
-        m.stands = m.acts = false;
+        m.is_candidate = m.acts = false;
         if (std::exchange(m.resigns, false)) {
             // Another session holds the lock, so this node has nothing to release.
             m.next = Step::nothing;
@@ -443,7 +444,7 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
     if (kafka) {
         become_leader(s, ctx, work);
     } else {
-        m.stands = true;
+        m.is_candidate = true;
         m.next = Step::read_crumb;
     }
 }
@@ -452,7 +453,7 @@ void ZkLock::become_leader(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
     work.notes.push_back({"[leads_with_lock] leads in epoch {epoch}", m.lock_epoch});
     m.acts = true;
-    m.stands = false;
+    m.is_candidate = false;
     m.leader = ctx.self;
     m.epoch = m.lock_epoch;
     if (!m.client.watches_path(lock_of(ctx.options.flavour))) {

@@ -124,7 +124,7 @@ struct ZkLock {
     };
     struct Memory {
         /// The volatile state of the coordination service. Members do not use it.
-        coordination::Desk desk;
+        coordination::ConnectionTable connection_table;
         /// The member's session with the service. Only members use this field and those below.
         coordination::Client client;
         Step asked = Step::nothing;  ///< the request in flight
@@ -142,12 +142,12 @@ struct ZkLock {
         bool acts = false;  ///< whether this node acts as leader
         /// Whether this node is a candidate. It is one if the lock is free, or if it holds the lock
         /// but does not act as leader yet.
-        bool stands = false;
+        bool is_candidate = false;
         NodeId leader = no_node;
         Epoch epoch = 0;         ///< the epoch of the known leader
         std::int64_t woken = 0;  ///< how many watch events this node has received
-        EL_FIELDS(Memory, desk, client, asked, next, lock_epoch, version, holds, fencing, resigns,
-                  acts, stands, leader, epoch, woken)
+        EL_FIELDS(Memory, connection_table, client, asked, next, lock_epoch, version, holds,
+                  fencing, resigns, acts, is_candidate, leader, epoch, woken)
     };
     using State = electionlab::State<ZkLock>;
     using Context = electionlab::Context<Options>;

@@ -104,7 +104,7 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
     if (m.acts) {
         return {Role::leader, ctx.self, m.epoch};
     }
-    if (m.stands) {
+    if (m.is_candidate) {
         // A candidate has no epoch yet, because it may still find a smaller znode than its own.
         return {Role::candidate, no_node, 0};
     }
@@ -132,8 +132,8 @@ void ZkRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
     ClientEffects work;
     SessionClient(s.memory.client, ctx.options.sessions, work).open(s.disk.starts);
     apply_effects<Timer>(work, service_of(ctx), effects);
-    if (ctx.options.look_interval.ns > 0) {
-        effects.set_timer(Timer::look, TimerSpec::fixed(ctx.options.look_interval));
+    if (ctx.options.poll_interval.ns > 0) {
+        effects.set_timer(Timer::poll, TimerSpec::fixed(ctx.options.poll_interval));
     }
 }
 
@@ -141,7 +141,7 @@ void ZkRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
 // leader's znode comes first.
 void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     ServiceEffects work;
-    Service service(s.disk.service, s.memory.desk, ctx.options.sessions, work);
+    Service service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work);
     if (s.disk.service.znodes.empty()) {
         s.disk.service = make_database({{election, ""}});
         effects.persist();
@@ -175,15 +175,15 @@ void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects
     m.acts = place == 0;
     m.leader = ctx.initial_leader;
     m.epoch = 1;
-    if (ctx.options.look_interval.ns > 0) {
-        effects.set_timer(Timer::look, TimerSpec::fixed(ctx.options.look_interval));
+    if (ctx.options.poll_interval.ns > 0) {
+        effects.set_timer(Timer::poll, TimerSpec::fixed(ctx.options.poll_interval));
     }
 }
 
 void ZkRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
         ServiceEffects work;
-        Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).tick();
+        Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work).tick();
         apply_effects(work, effects);
         effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
@@ -196,7 +196,7 @@ void ZkRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effe
         client.silence();
     } else {
         s.memory.must_list |= !s.memory.acts && !s.memory.own.empty() && s.memory.client.idle();
-        effects.set_timer(Timer::look, TimerSpec::fixed(ctx.options.look_interval));
+        effects.set_timer(Timer::poll, TimerSpec::fixed(ctx.options.poll_interval));
     }
     handle(s, ctx, work);
     apply_effects<Timer>(work, service_of(ctx), effects);
@@ -208,7 +208,8 @@ void ZkRecipe::on_message(State& s, const Context& ctx, NodeId from, const Messa
         [&]<class Kind>(const Kind& m) {
             if constexpr (ForService<Kind>) {
                 ServiceEffects work;
-                Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).receive(from, m);
+                Service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work)
+                    .receive(from, m);
                 apply_effects(work, effects);
             } else {
                 ClientEffects work;
@@ -280,7 +281,7 @@ void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& 
                      "expired"});
             }
             Memory fresh;
-            fresh.desk = std::move(m.desk);
+            fresh.connection_table = std::move(m.connection_table);
             fresh.client = std::move(m.client);
             fresh.attempts = m.attempts;
             fresh.woken = m.woken;
@@ -292,7 +293,7 @@ void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& 
             ++m.woken;
             m.must_list = true;
             if (h.event.type == EventType::deleted && number_of(h.event.path) + 1 == m.epoch) {
-                m.stands = true;
+                m.is_candidate = true;
                 m.leader = no_node;
             }
             return;
@@ -361,7 +362,7 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
         }
     }
     const bool acted = std::exchange(m.acts, false);
-    m.stands = false;
+    m.is_candidate = false;
     m.to_watch.clear();
     if (names.empty()) {
         m.leader = no_node;

@@ -11,7 +11,7 @@
 //              expiry; stepping down while disconnected; resigning.
 // Left out:    Creating /election; a second service.
 // Deviations:  None known. The recipe wakes only one node and does not say how the others learn who
-//              leads. Here they list the znodes every `look_interval` (LeaderLatch.getLeader also
+//              leads. Here they list the znodes every `poll_interval` (LeaderLatch.getLeader also
 //              asks the service). The guid is not random, but is built from the node's id and its
 //              counts of starts and sessions.
 // Assumptions: The service is up, reachable, and keeps its disk. No majority of members is needed,
@@ -58,7 +58,7 @@ struct ZkRecipeOptions {
     WatchedZnode watch = WatchedZnode::predecessor;
     bool step_down_on_disconnect = true;
     bool protected_create = true;
-    Duration look_interval = ms(50);
+    Duration poll_interval = ms(50);
     Mutations<ZkRecipeMutation> mutations;
 
     template <class Self, class Visit>
@@ -75,7 +75,7 @@ struct ZkRecipeOptions {
             "protected_create", self.protected_create,
             "Whether a member that lost the reply to its create looks for its znode, by the guid "
             "in the name, before it makes another.");
-        option("look_interval_ms", self.look_interval,
+        option("poll_interval_ms", self.poll_interval,
                "How often a follower lists the znodes to find out who leads. With 0, it does so "
                "only when a watch fires.");
         option("mutations", self.mutations,
@@ -108,7 +108,7 @@ struct ZkRecipe {
     enum class Asked : std::uint8_t { nothing, create, list, exists, remove };
     struct Memory {
         /// The volatile state of the coordination service. Members do not use it.
-        coordination::Desk desk;
+        coordination::ConnectionTable connection_table;
         /// The member's session with the service. Only members use this field and those below.
         coordination::Client client;
         /// Counts the znodes that this node has tried to create since it started. The count is part
@@ -122,20 +122,20 @@ struct ZkRecipe {
         bool acts = false;     ///< whether this node acts as leader
         /// Whether this node is a candidate. It is one while it checks whether it is next in line,
         /// after the leader's znode was deleted.
-        bool stands = false;
+        bool is_candidate = false;
         /// The owner of the znode with the smallest number, as of the last time that this node
         /// listed the znodes.
         NodeId leader = no_node;
         Epoch epoch = 0;         ///< the sequence number of the leader's znode, plus 1
         std::int64_t woken = 0;  ///< how many watch events this node has received
-        EL_FIELDS(Memory, desk, client, attempts, own, asked, must_list, resigning, to_watch, acts,
-                  stands, leader, epoch, woken)
+        EL_FIELDS(Memory, connection_table, client, attempts, own, asked, must_list, resigning,
+                  to_watch, acts, is_candidate, leader, epoch, woken)
     };
     using State = electionlab::State<ZkRecipe>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    enum class Timer : std::uint8_t { tick, ping, silence, look };
+    enum class Timer : std::uint8_t { tick, ping, silence, poll };
 
     // --- inputs ---
     static std::vector<ActorKind> actors(const Options&, NodeId) {

@@ -451,7 +451,7 @@ def _play_drift(seed: int, runs: int) -> Findings:
 
 
 def _herd(nodes: int, watch: str, seed: int) -> tuple[Cluster, dict[str, int]]:
-    protocol = make_protocol("zk_recipe", nodes, {"watch": watch, "look_interval_ms": 0.0})
+    protocol = make_protocol("zk_recipe", nodes, {"watch": watch, "poll_interval_ms": 0.0})
     cluster = Cluster(protocol, seed=seed, initial_leader=1)
     cluster.run(until=100.0)
     cluster.crash(1)
@@ -536,7 +536,7 @@ def _play_duel(seed: int, runs: int) -> Findings:
         )["ms"]  # fmt: skip
         times[label] = firsts.tolist()
         decided = [first for first in times[label] if not math.isnan(first)]
-        facts[f"{label}_ballots"] = clusters[label].metrics["epochs_stood"]
+        facts[f"{label}_ballots"] = clusters[label].metrics["epochs_with_candidates"]
         facts[f"{label}_runs_decided"] = len(decided)
         facts[f"{label}_decided_median_ms"] = median(decided) if decided else "never"
     return findings(

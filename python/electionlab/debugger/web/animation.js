@@ -12,7 +12,7 @@ const MAX_WAIT = 15; // the most seconds between two sentences of a recorded run
 const readingTime = (text) => Math.max(2.5, 0.8 + text.split(/\s+/).length / 3.6);
 // Periodic timers. They are not timeouts, so the ring shows no countdown for them.
 const PERIODIC = new Set(["heartbeat", "retry", "ask", "beat", "ping", "tick", "alive", "period",
-    "keep_alive", "notification", "look", "observe", "transfer", "round"]);
+    "keep_alive", "notification", "poll", "observe", "transfer", "round"]);
 
 class RunAnimation {
     constructor(about, bookmarks, freeFrom) {

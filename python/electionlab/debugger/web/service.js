@@ -8,7 +8,7 @@ const contentOf = ({ name, owner, notes }) => JSON.stringify([name, owner, notes
 function holdings(node, now) {
     const disk = node.disk || {}, memory = node.memory || {};
     const parts = [];
-    if (disk.service?.znodes) parts.push(...znodesAndSessions(disk.service, memory.desk));
+    if (disk.service?.znodes) parts.push(...znodesAndSessions(disk.service, memory.connection_table));
     if (disk.store?.keys) parts.push(...keysAndLeases(disk.store, memory.service, now));
     if (disk.record?.holder !== undefined && disk.exists !== undefined) parts.push(leaseRecord(disk,
         now));
@@ -17,10 +17,10 @@ function holdings(node, now) {
     return parts.map((part) => ({ ...part, rows: part.rows.slice(0, MAX_HELD) }));
 }
 
-function znodesAndSessions({ znodes, sessions }, desk) {
+function znodesAndSessions({ znodes, sessions }, connection_table) {
     const clients = new Map(sessions.map(({ id, client }) => [id, client]));
     const watchers = new Map(), links = new Map();
-    for (const link of desk?.connections || []) {
+    for (const link of connection_table?.connections || []) {
         links.set(link.session, link);
         for (const { path } of link.watches || []) {
             watchers.set(path,

@@ -287,7 +287,7 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]
     protocol = catalog.ZkRecipe(
         nodes=measured.system["contenders"], session_timeout_ms=session, tick_ms=tick,
-        look_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
+        poll_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
         ping_interval_ms=(min(pings), max(pings)),
     )  # fmt: skip
     simulated, _ = simulate_failovers(

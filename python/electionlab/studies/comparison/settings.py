@@ -61,7 +61,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
     "zk_recipe": lambda t: {
         "session_timeout_ms": t,
         "tick_ms": t / 20,
-        "look_interval_ms": t / 5,
+        "poll_interval_ms": t / 5,
     },
     "zk_lock": lambda t: {"session_timeout_ms": t, "tick_ms": t / 20},
     "heartbeat_election": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -72,7 +72,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 
 # Options that switch off polling when a failover's messages are counted. A periodic poll that
 # happens to be in flight can do the election's work, and would make the count too low.
-UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"look_interval_ms": 0.0}}
+UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
 # These ring algorithms run on FIFO links, because their papers assume that messages arrive in
 # order.
 _FIFO = ("le_lann", "franklin", "peterson")

@@ -100,7 +100,7 @@ def _etcd(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _zk_recipe(o: Options, n: int, faults_ms: float) -> float:
-    return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + o["look_interval_ms"] + 9 * D)
+    return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + o["poll_interval_ms"] + 9 * D)
 
 
 def _zk_lock(o: Options, n: int, faults_ms: float) -> float:

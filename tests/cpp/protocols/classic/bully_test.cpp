@@ -106,9 +106,9 @@ TEST_CASE("bully: a leader answers OK and tells the sender alone who leads", "[b
     for (const NodeId missed : {no_node, NodeId{4}, NodeId{5}}) {
         node.receive(2, Bully::Election{missed});
         REQUIRE(node.sent<Bully::Ok>().size() == 1);
-        const auto told = node.sent<Bully::Coordinator>();
-        REQUIRE(told.size() == 1);
-        CHECK(told[0].first == 2);
+        const auto announced = node.sent<Bully::Coordinator>();
+        REQUIRE(announced.size() == 1);
+        CHECK(announced[0].first == 2);
         CHECK(node.sent<Bully::Election>().empty());
         CHECK(node.view().leads());
         CHECK_FALSE(node.sets(Bully::Timer::heartbeat));  // the heartbeat timer is not restarted
@@ -223,10 +223,10 @@ TEST_CASE("bully: ELECTION goes only to higher nodes, and COORDINATOR only to lo
     CHECK(asked[0].first == 4);
     CHECK(asked[1].first == 5);
     node.expire(Bully::Timer::answer);
-    const auto told = node.sent<Bully::Coordinator>();
-    REQUIRE(told.size() == 2);
-    CHECK(told[0].first == 1);
-    CHECK(told[1].first == 2);
+    const auto announced = node.sent<Bully::Coordinator>();
+    REQUIRE(announced.size() == 2);
+    CHECK(announced[0].first == 1);
+    CHECK(announced[1].first == 2);
     CHECK(node.view().leads());
 }
 

@@ -254,7 +254,7 @@ TEST_CASE("ring: an announcement stops after it has circled the ring", "[ring]")
     node.start();
     node.receive(1, Ring::Coordinator{3, IdList{1}, 5});
     REQUIRE(node.sent<Ring::Coordinator>().size() == 1);
-    CHECK(node.sent<Ring::Coordinator>()[0].second.told == IdList{1, 2});
+    CHECK(node.sent<Ring::Coordinator>()[0].second.visited == IdList{1, 2});
     node.receive(1, Ring::Coordinator{3, IdList{2, 3, 1}, 6});
     CHECK(node.sent<Ring::Ack>().size() == 1);
     CHECK(node.sent<Ring::Coordinator>().empty());

@@ -253,7 +253,7 @@ TEST_CASE("paxos: one proposer needs exactly 4(n-1) messages, plus those that in
           "[paxos][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (NodeId proposer = 1; proposer <= n; ++proposer) {
-        for (const char* learning : {"proposer", "told", "broadcast"}) {
+        for (const char* learning : {"proposer", "announced", "broadcast"}) {
             CAPTURE(n, proposer, learning);
             Story s(
                 "paxos", n,
@@ -274,7 +274,7 @@ TEST_CASE("paxos: one proposer needs exactly 4(n-1) messages, plus those that in
                 total += s.sent(kind);
             }
             const std::string how(learning);
-            CHECK(total == (how == "proposer" ? 4 : how == "told" ? 5 : all + 3) * others);
+            CHECK(total == (how == "proposer" ? 4 : how == "announced" ? 5 : all + 3) * others);
             CHECK(s.all_follow(proposer) == (how != "proposer"));
             CHECK(s.violations() == 0);
         }
@@ -285,7 +285,8 @@ TEST_CASE(
     "paxos: a lone proposer learns after four delays, and the others after five (broadcast: four)",
     "[paxos][cost]") {
     for (const bool broadcast : {false, true}) {
-        Story s("paxos", 5, merged(alone, Dict{{"learning", broadcast ? "broadcast" : "told"}}),
+        Story s("paxos", 5,
+                merged(alone, Dict{{"learning", broadcast ? "broadcast" : "announced"}}),
                 Dict{{"network", network(10)}});
         const auto knows = [&](NodeId node) { return s.leader_of(node) == 1; };
         s.until(39.999);
@@ -335,9 +336,9 @@ TEST_CASE("paxos: with equal delays and no back-off, duelling proposers never fi
     Story s = duel(backoff, 1, n);
     s.until(100'000);
     CHECK(s->monitor().acting_leaders() == 0);
-    CHECK(s.measures().epochs_stood > 5000);
+    CHECK(s.measures().epochs_with_candidates > 5000);
     CHECK(s.measures().epochs_won == 0);
-    CHECK(s.measures().split_votes == s.measures().epochs_stood - 1);
+    CHECK(s.measures().split_votes == s.measures().epochs_with_candidates - 1);
     CHECK(s.delivered("Accepted") == 0);
     const Value kept = s.field(1, "disk.history");
     CHECK(kept.get_if<List>()->size() <= Paxos::max_remembered);
@@ -348,7 +349,7 @@ TEST_CASE("paxos: a fixed back-off longer than one delay ends the duel", "[paxos
     Story fixed = duel(10.001);
     CHECK(fixed.until_agreement(100));
     CHECK(fixed.leader() == 2);
-    CHECK(fixed.measures().epochs_stood <= 3);
+    CHECK(fixed.measures().epochs_with_candidates <= 3);
 }
 
 TEST_CASE("paxos: with random back-off each round ends the duel with the chance 1 - d/B",
@@ -387,7 +388,7 @@ TEST_CASE("paxos: with random start times and back-off, all proposers agree desp
     };
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 6);
-        const char* learning = seed % 3 == 0 ? "broadcast" : "told";
+        const char* learning = seed % 3 == 0 ? "broadcast" : "announced";
         Story s("paxos", n, Dict{{"learning", learning}},
                 Dict{{"seed", seed},
                      {"network", Dict{{"one_way_delay_ms", List{1, 20}},

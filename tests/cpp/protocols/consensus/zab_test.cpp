@@ -590,8 +590,8 @@ TEST_CASE("zab: a node that accepted a higher epoch than the leader's cannot joi
             REQUIRE(s.now_ms() < 3000);
             s.for_ms(1);
         }
-        for (const PendingEvent& told : s.in_flight("LeaderInfo")) {
-            s.act_on_message("drop", told.message);
+        for (const PendingEvent& info : s.in_flight("LeaderInfo")) {
+            s.act_on_message("drop", info.message);
         }
         s.crash(3);
         if (attempt == 1) {

@@ -191,9 +191,9 @@ TEST_CASE("swim: a suspect refutes with a higher incarnation, and only the owner
     // This suspicion is already refuted.
     node.receive(1, Swim::Ping{1, 2, {{2, Status::suspect, 0}}});
     CHECK(node.state.disk.incarnation == 1);
-    const std::vector<Update> told = node.sent<Swim::Ack>().at(0).second.updates;
+    const std::vector<Update> announced = node.sent<Swim::Ack>().at(0).second.updates;
     // The node repeats its refutation.
-    CHECK(std::count(told.begin(), told.end(), Update{2, Status::alive, 1}) == 1);
+    CHECK(std::count(announced.begin(), announced.end(), Update{2, Status::alive, 1}) == 1);
     node.receive(1, Swim::Ping{1, 3, {{2, Status::dead, 4}}});
     CHECK(node.state.disk.incarnation == 5);
 
@@ -231,16 +231,16 @@ TEST_CASE("swim: each update is gossiped lambda ceil(log2(n + 1)) times", "[swim
     SwimNode node(1, c.n, options);
     node.start();
     node.receive(2, Swim::Ping{2, 0, {{c.n, Status::suspect, 3}}});
-    std::uint32_t told = 0;
+    std::uint32_t announced = 0;
     for (std::int64_t probe = 0; probe < 60; ++probe) {
         for (const auto& [to, ack] : node.sent<Swim::Ack>()) {
             REQUIRE(to == 2);
-            told += static_cast<std::uint32_t>(std::count(ack.updates.begin(), ack.updates.end(),
-                                                          Update{c.n, Status::suspect, 3}));
+            announced += static_cast<std::uint32_t>(std::count(
+                ack.updates.begin(), ack.updates.end(), Update{c.n, Status::suspect, 3}));
         }
         node.receive(2, Swim::Ping{2, probe + 1, {}});
     }
-    CHECK(told == c.times);
+    CHECK(announced == c.times);
 }
 
 TEST_CASE("swim: the update that was sent least often goes first", "[swim][4.1]") {
@@ -248,15 +248,16 @@ TEST_CASE("swim: the update that was sent least often goes first", "[swim][4.1]"
     options.updates_per_message = 1;
     SwimNode node(1, 6, options);
     node.start();
-    const auto told = [&](std::vector<Update> news) {
+    const auto announced = [&](std::vector<Update> news) {
         node.receive(2, Swim::Ping{2, 0, std::move(news)});
         return node.sent<Swim::Ack>()[0].second.updates;
     };
     const Update first{3, Status::suspect, 1}, second{4, Status::suspect, 1};
-    CHECK(told({first}) == std::vector{first});
-    CHECK(told({}) == std::vector{first});
-    CHECK(told({second}) == std::vector{second});  // `first` was sent twice, and `second` never
-    CHECK(told({}) == std::vector{second});
+    CHECK(announced({first}) == std::vector{first});
+    CHECK(announced({}) == std::vector{first});
+    CHECK(announced({second}) ==
+          std::vector{second});  // `first` was sent twice, and `second` never
+    CHECK(announced({}) == std::vector{second});
 }
 
 TEST_CASE("swim: a new update replaces the queued update about the same member", "[swim]") {

@@ -97,7 +97,7 @@ TEST_CASE("zk_recipe: a waiting member watches its predecessor or the leader, as
     CHECK(m.asked<Exists>().watch);
     m.receive(4, m.reply());
     CHECK(m.silent());
-    m.expire(ZkRecipe::Timer::look);
+    m.expire(ZkRecipe::Timer::poll);
     m.listed(queue);
     CHECK(m.silent());  // no second exists(), because the watch is already set
 
@@ -228,7 +228,7 @@ TEST_CASE("zk_recipe: a resigning leader stops before its znode is deleted, and 
 
 namespace {
 
-constexpr double d = 10, tick = 50, timeout = 300, look = 50;
+constexpr double d = 10, tick = 50, timeout = 300, poll = 50;
 
 NodeId service(const Story& s) { return s->members() + 1; }
 
@@ -250,7 +250,7 @@ std::size_t queue_length(const Story& s) {
 }
 
 Dict quiet(const char* watch, double look_ms = 0) {
-    return {{"watch", watch}, {"look_interval_ms", look_ms}};
+    return {{"watch", watch}, {"poll_interval_ms", look_ms}};
 }
 
 const Dict steady{{"network", network(d)}, {"initial_leader", 1}};
@@ -541,7 +541,7 @@ TEST_CASE("zk_recipe: invalid options are refused by name", "[zk_recipe][errors]
                       contains("connect_timeout_ms"));
     CHECK_THROWS_WITH(check(Dict{{"watch", "all"}}),
                       contains("watch='all'") && contains("'leader'"));
-    CHECK_THROWS_WITH(check(Dict{{"look_interval_ms", -1}}), contains("look_interval_ms=-1"));
+    CHECK_THROWS_WITH(check(Dict{{"poll_interval_ms", -1}}), contains("poll_interval_ms=-1"));
 }
 
 // The bound is derived in docs/protocols/zk_recipe.md, "How long after a crash". The service gets
@@ -552,7 +552,7 @@ TEST_CASE("leader crash: ZooKeeper's recipe with 2 to 9 finds a new leader withi
           "[zk_recipe][liveness][safety][acceptance]") {
     leader_crash::Expectation expectation{.protocol = "zk_recipe"};
     expectation.bound_ms = [](const leader_crash::Crash&) {
-        return d + timeout + tick + std::max(6 * d, look + 3 * d);
+        return d + timeout + tick + std::max(6 * d, poll + 3 * d);
     };
     expectation.slowest_share = 0.75;
     expectation.seeds = 1000;

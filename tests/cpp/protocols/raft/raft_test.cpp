@@ -278,7 +278,7 @@ TEST_CASE("raft: a split vote elects nobody, and the next term decides", "[raft]
     s.until(65);
     CHECK(s.all_follow(3));
     CHECK(s.measures().split_votes == 1);
-    CHECK(s.measures().epochs_stood == 2);
+    CHECK(s.measures().epochs_with_candidates == 2);
     CHECK(s.measures().epochs_won == 1);
 }
 
