@@ -372,14 +372,14 @@ class Cluster:
         Whether one node acts as leader, every live node follows it, and every member has started.
         """
     @property
-    def events(self) -> int:
+    def event_count(self) -> int:
         """
         How many events have happened.
         """
     @property
     def last_event(self) -> int:
         """
-        The last event of the recorded run. It is greater than `events` after going back.
+        The last event of the recorded run. It is greater than `event_count` after going back.
         """
     @property
     def leader_id(self) -> int:

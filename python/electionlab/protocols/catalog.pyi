@@ -686,7 +686,7 @@ class Paxos(Protocol):
         values: The value that each node proposes, starting with node 1. If empty, each node proposes itself and the chosen node leads. Default ().
         backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0 it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
         round_timeout_ms: How long a proposer waits for answers from a quorum before it retries; above 0. Default 100.
-        learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells everyone, or to the proposer only, or to all nodes. One of 'told', 'proposer', 'broadcast'. Default 'told'.
+        learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells everyone, or to the proposer only, or to all nodes. One of 'announced', 'proposer', 'broadcast'. Default 'announced'.
         prepare_quorum: Which nodes must promise before a proposer may send its value. Default 'majority'.
         accept_quorum: Which nodes must accept a proposal for its value to be chosen. Every accept quorum must share a node with every prepare quorum, unless one of the two is marked 'unsafe'. Default 'majority'.
         mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default ().
@@ -707,7 +707,7 @@ class Paxos(Protocol):
         values: Sequence[Any] = (),
         backoff_ms: float | tuple[float, float] = (20.0, 100.0),
         round_timeout_ms: float = 100.0,
-        learning: str = 'told',
+        learning: str = 'announced',
         prepare_quorum: str | Mapping[str, Any] | Quorum = 'majority',
         accept_quorum: str | Mapping[str, Any] | Quorum = 'majority',
         mutations: Collection[str] = (),
