@@ -93,7 +93,6 @@ struct Probe {
 
 namespace {
 
-
 Story probe(const Value& config = Dict{}) {
     const Description& description = describe<Probe>();
     const ActionScope scope{2, &description};
@@ -140,7 +139,7 @@ TEST_CASE("fingerprint: differs after actions that differ in one value", "[sim][
                                                    more)}});
     };
     const auto from = [](int node, const Value& more) {
-        return merged(Dict{{"from", nodes({node})}, {"to", nodes({3})}}, more);
+        return merged(Dict{{"sender", nodes({node})}, {"receiver", nodes({3})}}, more);
     };
     struct Pair {
         const char* what;

@@ -137,8 +137,8 @@ class Program {
                 break;
             case 8:
                 s.act(Dict{{"action", "cut"},
-                           {"from", List{node}},
-                           {"to", node_range(1, s->members())},
+                           {"sender", List{node}},
+                           {"receiver", node_range(1, s->members())},
                            {"both_ways", next(0, 1) == 0}});
                 break;
             case 9:

@@ -335,8 +335,8 @@ TEST_CASE("network: on a link that becomes FIFO, new messages stay behind those 
     }();
     Dict change{{"action", "set_link"}, {"link", Dict{{"fifo", true}}}};
     if (one_link) {
-        change.emplace_back("from", nodes({1}));
-        change.emplace_back("to", nodes({2}));
+        change.emplace_back("sender", nodes({1}));
+        change.emplace_back("receiver", nodes({2}));
     }
     s.act(change);
     s.until(400);

@@ -314,8 +314,8 @@ Takeover takeover(std::int64_t slow, std::int64_t fast, const Value& options = D
     Takeover found{};
     s.until(1);
     s.act(Dict{{"action", "link"},
-               {"from", nodes({3})},
-               {"to", nodes({1})},
+               {"sender", nodes({3})},
+               {"receiver", nodes({1})},
                {"both_ways", false},
                {"link", Dict{{"one_way_delay_ms", answer_ms}}}});
     const std::int64_t asked = s.due_ns(1, "retry");
@@ -571,8 +571,8 @@ TEST_CASE("kubernetes_lease: with ReleaseOnCancel, a leader acts until its relea
     s.until(static_cast<double>(deadline) / 1e6 - 0.1);
     s.act("heal");
     s.act(Dict{{"action", "link"},
-               {"from", nodes({3})},
-               {"to", nodes({1})},
+               {"sender", nodes({3})},
+               {"receiver", nodes({1})},
                {"both_ways", false},
                {"link", Dict{{"one_way_delay_ms", 3'000}}}});
     s.for_ms(6);  // the release has arrived

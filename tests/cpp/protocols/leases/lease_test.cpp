@@ -400,8 +400,8 @@ TEST_CASE("lease: counting from the receipt of a slow answer overlaps even with 
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
         s.until(1);
         s.act(Dict{{"action", "link"},
-                   {"from", nodes({3})},
-                   {"to", nodes({1})},
+                   {"sender", nodes({3})},
+                   {"receiver", nodes({1})},
                    {"both_ways", false},
                    {"link", Dict{{"one_way_delay_ms", 80}}}});
         s.until(226);

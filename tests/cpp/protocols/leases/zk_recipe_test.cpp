@@ -433,8 +433,8 @@ TEST_CASE(
                 Dict{{"seed", seed}, {"initial_leader", 1}, {"one_leader_at_a_time", true}}, false);
         const auto way_back = [&](double delay_ms) {
             s.act(Dict{{"action", "link"},
-                       {"from", List{4}},
-                       {"to", List{1}},
+                       {"sender", List{4}},
+                       {"receiver", List{1}},
                        {"both_ways", false},
                        {"link", Dict{{"one_way_delay_ms", delay_ms}}}});
         };
