@@ -65,7 +65,7 @@ def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) 
     passed = [not failed(outcome_of(cluster)) and cluster.agreed for cluster in clusters.values()]
     _print_heading("2. An election with each protocol, and a failover if it supports one")
     passed += elect_with_each(seed)
-    _print_heading("3. Textbook examples: nodes A, B and C, and the leader C fails")
+    _print_heading("3. Textbook examples: three nodes, and the leader, node 3, fails")
     passed += [print_example(example) for example in EXAMPLES]
     _print_heading("4. Figure 16 of the Raft paper: how long is a cluster without a leader?")
     result = run_fig16(trials, threads)
@@ -210,11 +210,9 @@ def elect_with_each(seed: int) -> list[bool]:
 
 # --- the textbooks' examples ----------------------------------------------------------------------
 
-NAMES: dict[int, str] = {1: "A", 2: "B", 3: "C"}
-
 
 class Example(NamedTuple):
-    """A worked example from the textbooks, in which the leader C fails and one node notices.
+    """A worked example from the textbooks, in which the leader, node 3, fails and one node notices.
 
     Attributes:
         protocol: The protocol's name.
@@ -275,7 +273,7 @@ def differences(example: Example, cluster: Cluster) -> list[str]:
     if outcome["leader"] != example.leader or not outcome["agreed"]:
         found.append(
             f"leader {outcome['leader']}, agreed: {outcome['agreed']}; the textbook says "
-            f"{NAMES[example.leader]}"
+            f"node {example.leader}"
         )
     kinds = cluster.metrics["messages"]["by_kind"]
     for kind, count in example.sent.items():
@@ -288,21 +286,21 @@ def print_example(example: Example) -> bool:
     """Prints an example, and returns whether it ends as the textbook says."""
     mistake = TEXTBOOK[example.mistake]
     _print_paragraph(
-        f"{example.protocol.capitalize()}: C fails, and {NAMES[example.timer[0]]} finds out."
+        f"{example.protocol.capitalize()}: node 3 fails, and node {example.timer[0]} finds out."
     )
     print()
     cluster = play(example)
     # Skip the first three steps of the trace, because they only start the three nodes.
-    _print_indented(narrate(cluster.trace, names=NAMES, from_step=4))
+    _print_indented(narrate(cluster.trace, from_step=4))
     print()
-    _print_paragraph(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
+    _print_paragraph(f"=> node {example.leader} leads. {mistake.right} ({mistake.source})")
     _print_paragraph(f"   Lecture notes often claim: {mistake.claim}")
     wrong = differences(example, cluster)
     for text in wrong:
         _print_paragraph(f"   NOT as in the textbook: {text}")
     if not wrong:
         counts = ", ".join(f"{count} {kind}" for kind, count in example.sent.items())
-        print(f"   Checked: {NAMES[example.leader]} leads, A and B agree; {counts} sent.")
+        print(f"   Checked: node {example.leader} leads, both live nodes agree; {counts} sent.")
     print()
     return not wrong
 

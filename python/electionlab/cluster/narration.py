@@ -22,8 +22,6 @@ _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
 # A step counts as routine, and can be hidden, only if all its rows are of these kinds. A row of any
 # other kind means that something changed.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
-_NODE = re.compile(r"\b(node|leader|follows) (\d+)\b")
-_LIST = re.compile(r"\[(\d+(?:, \d+)*)\]")
 _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 
 
@@ -31,7 +29,6 @@ def narrate(
     trace: Trace,
     *,
     routine: bool = False,
-    names: Mapping[int, str] | None = None,
     from_step: int = 0,
 ) -> Iterator[str]:
     """Describes a run. Below each event, indented lines say what the node does and why.
@@ -39,7 +36,6 @@ def narrate(
     Args:
         trace: The run.
         routine: Also show steps that change nothing: heartbeats, acknowledgements, their timers.
-        names: Names of nodes, used instead of "node 1" and the like.
         from_step: Leaves out the steps before this one.
 
     Yields:
@@ -61,7 +57,7 @@ def narrate(
             for row in range(first, end)
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
-        for line in _merge_sends(trace, rows, lines, names or {}):
+        for line in _merge_sends(trace, rows, lines):
             # An indented line repeats the time of the event above it, so blank that time out.
             detail = _DETAIL.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
@@ -90,9 +86,7 @@ def _is_follower(trace: Trace, row: int) -> bool:
     return str(trace.roles[trace.columns["role"][row]]) == "follower"
 
 
-def _merge_sends(
-    trace: Trace, rows: Iterable[int], lines: list[str], names: Mapping[int, str]
-) -> Iterator[str]:
+def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterator[str]:
     """Yields the lines of these rows, and merges those that send one message to several nodes."""
     columns, send = trace.columns, trace.row_kinds.index("send")
 
@@ -103,29 +97,11 @@ def _merge_sends(
 
     for _, group in itertools.groupby(rows, message):
         same = list(group)
-        line = _with_names(lines[same[0]], names)
+        line = lines[same[0]]
         if len(same) > 1:
-            first, *others = (_with_names(f"node {columns['peer'][row]}", names) for row in same)
-            *middle, last = (other.removeprefix("node ") for other in others)
-            listed = ", ".join([first.replace("node ", "nodes "), *middle])
-            line = f"{line.removesuffix(first)}{listed} and {last}"
+            *others, last = (str(columns["peer"][row]) for row in same)
+            line = f"{line.removesuffix(f'node {others[0]}')}nodes {', '.join(others)} and {last}"
         yield line
-
-
-def _with_names(line: str, names: Mapping[int, str]) -> str:
-    if not names:
-        return line
-
-    def node(match: re.Match[str]) -> str:
-        name = names.get(int(match[2]), "")
-        if not name:
-            return match[0]
-        return name if match[1] == "node" else f"{match[1]} {name}"
-
-    def listed(match: re.Match[str]) -> str:
-        return f"[{', '.join(names.get(int(number), number) for number in match[1].split(', '))}]"
-
-    return _LIST.sub(listed, _NODE.sub(node, line))
 
 
 # --- how it ended ---------------------------------------------------------------------------------
