@@ -1,6 +1,4 @@
 // Compiles the main function of Catch2 version 2, which is slow and so has a file to itself.
-// Version 3 links its own main.
-#if !__has_include(<catch2/catch_test_macros.hpp>)
+// It is left out if the installed Catch2 comes with a compiled main function.
 #define CATCH_CONFIG_MAIN
 #include <catch2/catch.hpp>
-#endif
