@@ -389,7 +389,7 @@ def _request(
         ("timing", timing, Timing),
     ):
         if value is not None and not isinstance(value, kind):
-            raise ValueError(f"{name}={value!r}: must be an electionlab.{kind.__name__}")
+            raise ValueError(f"{name}={value!r}: must be an electionlab.checker.{kind.__name__}")
     budget = dataclasses.asdict(faults or Budget())
     family = budget["partition_family"]
     if family is not None:

@@ -61,6 +61,7 @@ def test_default_settings_give_the_expected_failover_and_traffic(
     assert row.config.startswith(config)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["etcd, slow disks", "ZooKeeper, pauses", "Kubernetes, pauses"])
 def test_stalls_cause_as_many_changes_as_in_a_plain_simulation(name: str) -> None:
     case = METHOD["CASES"][name]

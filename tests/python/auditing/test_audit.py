@@ -395,6 +395,7 @@ def test_endless_campaigns_are_thinned_out_but_a_change_is_kept(endless: str, ne
     assert kept[0] == kept[1]
 
 
+@pytest.mark.slow
 def test_a_longer_log_needs_no_more_parsing_or_memory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -73,6 +73,7 @@ def lease(drift: float) -> el.protocols.Protocol:
 RATES = [(1.0, 1.0), (0.9, 1.1), (1.25, 0.75), (0.75, 1.0), (1.0, 1.25), (0.75, 1.25), (0.5, 1.5)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("drift", [0.0, 0.1, 0.25])
 def test_leases_are_safe_exactly_up_to_their_drift_bound(drift: float) -> None:
     """In every schedule, the holder's lease ends before the manager grants it again.
@@ -172,6 +173,7 @@ def check_read_leases(drift: float, rates: tuple[float, float]) -> el.checker.Ch
     )
 
 
+@pytest.mark.slow
 def test_raft_read_leases_are_safe_within_their_drift_bound() -> None:
     safe = check_read_leases(0.25, (0.75, 1.25))
     assert safe.exhausted

@@ -55,6 +55,7 @@ def assert_replays(run: el.checker.Run) -> None:
         assert (replayed["role"], replayed["disk"]) == (found["role"], found["disk"])
 
 
+@pytest.mark.slow
 def test_random_checks_get_the_same_verdicts_and_their_runs_replay() -> None:
     verdicts = []
     for seed in range(250):
@@ -89,6 +90,7 @@ def test_a_run_keeps_only_the_invisible_steps_that_it_needs() -> None:
     assert not result.shortest  # the search did not count the heartbeat
 
 
+@pytest.mark.slow
 def test_reduction_saves_a_factor_of_ten_with_any_number_of_threads() -> None:
     asked: dict[str, Any] = {
         "faults": el.checker.Budget(crashes=1),

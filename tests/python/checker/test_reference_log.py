@@ -182,6 +182,7 @@ MODELS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 def test_both_searches_find_the_same_states_and_transitions(name: str) -> None:
     model, *documented = MODELS[name]

@@ -235,6 +235,7 @@ VARIANTS: dict[str, dict[str, Any]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_both_searches_find_the_same_states(variant: str) -> None:
     expected = explore(1, variant)
@@ -265,6 +266,7 @@ PINNED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", PINNED)
 def test_the_pinned_counts_match_the_reference_search(variant: str) -> None:
     found = explore(1, variant)

@@ -140,6 +140,7 @@ def long_check(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[str], int]]:
 PROGRESS_LINE = r"([2-9]|\d\d)(,\d{3})+ states, depth \d+, frontier [\d,]+, [\d.]+ [kMG]?B"
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_a_check_with_a_partial_result(
     long_check: tuple[subprocess.Popen[str], int],
 ) -> None:
@@ -154,6 +155,7 @@ def test_ctrl_c_ends_a_check_with_a_partial_result(
     assert said["verdict"] == "nothing is violated so far, but the search was stopped"
 
 
+@pytest.mark.slow
 def test_a_killed_check_leaves_nothing_behind(
     long_check: tuple[subprocess.Popen[str], int], tmp_path: Path
 ) -> None:
@@ -323,6 +325,7 @@ RUNS: list[tuple[Any, str, int, int]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "invariant", "before", "after"), RUNS)
 def test_shrinking_gives_a_short_run_in_which_every_step_is_needed(
     make: Any, invariant: str, before: int, after: int, tmp_path: Path
@@ -463,6 +466,7 @@ def test_a_state_graph_marks_violations() -> None:
         assert bool(state.broken) == (len(state.leaders) > 1)
 
 
+@pytest.mark.slow
 def test_a_state_graph_is_plotted_and_described() -> None:
     graph = el.checker.state_graph(el.Raft(2), bounds=ONE_TERM)
     axes = graph.plot()

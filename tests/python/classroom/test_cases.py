@@ -340,6 +340,7 @@ def test_every_case_has_a_kind_a_question_and_a_source() -> None:
         assert min(len(case.story), len(case.title), len(case.source)) > 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(el.classroom.cases))
 def test_a_result_prints_its_facts_and_is_reproducible(name: str) -> None:
     found = result(name)
@@ -356,6 +357,7 @@ def test_a_result_prints_its_facts_and_is_reproducible(name: str) -> None:
         assert again.clusters[label].trace.hash == cluster.trace.hash, label
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(el.classroom.cases))
 def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
     found = result(name)

@@ -142,6 +142,7 @@ def test_two_raft_nodes_cannot_lose_one() -> None:
     assert "no leader is possible" in got["why_no_leader"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "starts"), [(".png", PNG), (".svg", b"<?xml"), (".pdf", b"%PDF")]
 )
@@ -388,6 +389,7 @@ def test_module_runs_and_says_its_version() -> None:
     assert 'electionlab = "electionlab.cli:main"' in text
 
 
+@pytest.mark.slow
 def test_program_exit_codes_and_no_traceback() -> None:
     done = program("run", "raft", "-n", "2", "--crash", "leader@500ms", "-q")
     assert (done.returncode, done.stderr) == (1, "")
@@ -410,6 +412,7 @@ def test_a_closed_pipe_is_no_error() -> None:
         assert process.wait(DEADLINE_S) == 0
 
 
+@pytest.mark.slow
 def test_ctrl_c_keeps_the_finished_trials() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "study", "fig16", "--trials", "3000000", "--curves",
@@ -428,6 +431,7 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
         assert sum(1 for _ in file) == line["trials"] + 1
 
 
+@pytest.mark.slow
 def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "raft", "--loss", "1", "--plot", "p.png"],

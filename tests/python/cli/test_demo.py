@@ -20,6 +20,7 @@ PLOTS = (
 )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_demo_prints_checks_and_draws(tmp_path: Path) -> None:
     out = tmp_path / "new" / "out"
     arguments = ["demo", "--out", str(out), "--trials", "20", "--threads", "1"]
@@ -43,6 +44,7 @@ def test_demo_prints_checks_and_draws(tmp_path: Path) -> None:
     assert result.stdout.endswith("Everything ended as it should.\n")
 
 
+@pytest.mark.slow
 def test_demo_exits_1_when_an_example_ends_otherwise(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -50,7 +52,7 @@ def test_demo_exits_1_when_an_example_ends_otherwise(
     monkeypatch.setattr(demo, "EXAMPLES", (wrong, *demo.EXAMPLES[1:]))
     result = CliRunner().invoke(app, ["demo", "--out", str(tmp_path), "--trials", "2"])
     assert result.exit_code == 1
-    assert "NOT as in the textbook: leader 2, agreed: True; the textbook says A" in result.stdout
+    assert "leader 2, agreed: True; the textbook says node 1" in result.stdout
     assert "Something did NOT end as it should." in result.stdout
 
 

@@ -144,6 +144,7 @@ class Program:
         )()  # fmt: skip
 
 
+@pytest.mark.slow
 def test_random_programs_keep_the_history_consistent() -> None:
     done: dict[str, int] = {}
     for seed in range(10_000):

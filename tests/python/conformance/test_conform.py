@@ -76,6 +76,7 @@ def test_planted_bugs_are_refused_at_their_first_event(judge: Judge, bug: str) -
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [name for name, e in el.museum.EXHIBITS.items() if "raft" in e.broken.name]
 )
@@ -95,11 +96,13 @@ def test_planted_bugs_are_refused_despite_gaps(judge: Judge, bug: str) -> None:
     assert judge([*sampled(lines, 0.1, 0), last], missing="events").rule == BUGS[bug][0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("what", "count"), [("tiny", 60), ("text", 2)])
 def test_allowed_text_logs_are_accepted(what: str, count: int, tmp_path: Path) -> None:
     assert main(what, count, tmp_path)
 
 
+@pytest.mark.slow
 def test_no_single_missing_line_leads_to_a_violation(judge: Judge) -> None:
     lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
     records = [lines[:cut] + lines[cut + 1 :] for cut in range(len(lines))]

@@ -50,6 +50,7 @@ NETWORKS = [
 MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 5), clock_drift_ppm=(-300, 300))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("engine", "python"), [(el.Bully, PythonBully), (el.Raft, PythonRaft)], ids=["bully", "raft"]
 )

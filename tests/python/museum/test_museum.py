@@ -59,6 +59,7 @@ def broken_steps(exhibit: museum.Exhibit, run: el.checker.Run) -> list[int]:
     return [step for step, state in enumerate(states) if not asked(state)]
 
 
+@pytest.mark.slow
 @EVERY
 def test_an_exhibit_fails_in_the_stated_number_of_steps(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
@@ -76,6 +77,7 @@ def test_an_exhibit_without_its_flag_passes_within_the_same_bounds(name: str) ->
     assert result.states > 1
 
 
+@pytest.mark.slow
 @EVERY
 def test_the_flag_changes_the_run(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
@@ -99,6 +101,7 @@ def test_the_flag_is_harmless_in_the_setting_that_hides_it(name: str) -> None:
         assert not result.violated, result
 
 
+@pytest.mark.slow
 @EVERY
 def test_each_exhibit_is_pinned_and_replays_byte_for_byte(name: str, tmp_path: Path) -> None:
     """ELECTIONLAB_REWRITE_GOLDEN=1 rewrites the file. The commit must say why it changed."""
@@ -124,6 +127,7 @@ def test_every_pinned_run_belongs_to_an_exhibit() -> None:
     assert [line.split()[0] for line in pinned] == sorted(museum.names())
 
 
+@pytest.mark.slow
 @EVERY
 def test_an_exhibit_prints_its_title_flag_sources_and_story(name: str) -> None:
     exhibit = museum.EXHIBITS[name]

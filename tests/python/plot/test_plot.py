@@ -155,6 +155,7 @@ def test_granted_and_refused_votes_differ_and_violation_marks_cover_nothing() ->
     assert all(line[1, 0] <= ax.get_xlim()[1] for line in lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_every_delivery_is_an_arrow_and_every_loss_a_cross(protocol: Any, seed: int) -> None:
     trace = random_faults(protocol, seed).trace
@@ -249,6 +250,7 @@ def test_a_given_title_replaces_the_default() -> None:
         assert draw(end_ms=10, title="All is calm").get_title(loc="left") == "All is calm"
 
 
+@pytest.mark.slow
 def test_the_title_reports_two_leaders() -> None:
     trace = two_leaders().trace
     ((start, end),) = timeline.split_brain_spans(trace)
@@ -372,6 +374,7 @@ def test_a_manually_dropped_message_ends_where_it_was_dropped() -> None:
     assert min(message.node, message.peer) - 1 < y < max(message.node, message.peer) - 1
 
 
+@pytest.mark.slow
 def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     cluster = el.Cluster(el.Bully(nodes=3), seed=1, initial_leader=3)
     cluster.run(1.0)
@@ -416,6 +419,7 @@ def test_bad_arguments_are_refused_by_name(options: dict[str, Any], message: str
 # --- roles ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_bars_match_the_roles_in_the_trace(protocol: Any, seed: int) -> None:
     """At random times, the bar shows the role from that node's latest row."""
@@ -457,6 +461,7 @@ def test_drawn_cuts_match_the_clusters_cuts(protocol: Any, seed: int) -> None:
         assert drawn == {pair for pair in pairs if cluster.is_cut(*pair)}, (seed, event)
 
 
+@pytest.mark.slow
 def test_split_brain_is_marked_as_long_as_it_lasts() -> None:
     cluster = two_leaders()
     lasted = cluster.metrics["split_brain_ms"]
@@ -568,6 +573,7 @@ def test_a_vote_of_an_older_term_is_not_drawn() -> None:
     assert artists(ax, f"node-{voter}")[0].get_text() == "term 1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [1, 2, 9, 30, 150])
 def test_clusters_of_any_size_can_be_plotted(nodes: int) -> None:
     cluster = el.Cluster(el.Raft(nodes=nodes), seed=5)
@@ -611,6 +617,7 @@ def test_the_band_is_that_of_dvoretzky_kiefer_and_wolfowitz() -> None:
     assert legend_of(ax) == ["a\n100 runs", "b\n100 runs", "95 % confidence band"]
 
 
+@pytest.mark.slow
 def test_values_are_accepted_in_many_shapes() -> None:
     one = [1.0, 2.0, 4.0]
     never = [np.nan, np.nan]
@@ -652,6 +659,7 @@ def test_bad_values_are_refused_by_name(values: Any, options: dict[str, Any], me
 # --- axes, notebooks, names -----------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_given_axes_are_used_and_no_figure_is_made() -> None:
     cluster = failover()
     figure, grid = plt.subplots(2, 2)
@@ -686,6 +694,7 @@ def test_an_empty_run_can_be_plotted() -> None:
     assert "0 rows" in cluster.trace._repr_html_()
 
 
+@pytest.mark.slow
 def test_svg_is_well_formed_and_the_same_each_time() -> None:
     trace = failover().trace
     text = plot.svg(trace.plot())
@@ -699,6 +708,7 @@ def test_svg_is_well_formed_and_the_same_each_time() -> None:
         plot.svg(loose)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "resource", "names"),
     [
@@ -793,6 +803,7 @@ def hostile() -> el.Cluster:
     return cluster
 
 
+@pytest.mark.slow
 def test_hostile_names_are_shown_as_text_and_break_nothing() -> None:
     cluster = hostile()
     ax = plot.plot_space_time(cluster.trace, labels="all")

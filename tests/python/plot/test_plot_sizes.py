@@ -69,6 +69,7 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "size"), [*itertools.product(DRAW, ("paper", "slide"))])
 def test_a_figure_has_the_width_that_was_asked_for(
     name: str, size: str, cluster: el.Cluster
@@ -103,6 +104,7 @@ def compared() -> el.studies.Comparison:
     return el.compare(["bully", "raft"], runs=1, trials=5, hours=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "size"), [*itertools.product(ALL, sizes.FORMATS)])
 def test_everything_drawn_is_inside_the_figure(
     name: str, size: str, cluster: el.Cluster, tmp_path: Path
@@ -124,6 +126,7 @@ def test_everything_drawn_is_inside_the_figure(
     assert b"/Type3" not in written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", sizes.FORMATS)
 def test_numbers_in_a_heat_map_do_not_overlap(size: Any) -> None:
     for columns in (3, 13, 40):
@@ -139,6 +142,7 @@ def test_numbers_in_a_heat_map_do_not_overlap(size: Any) -> None:
             assert not one.overlaps(other)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", DRAW)
 def test_the_default_size_is_screen(name: str, cluster: el.Cluster) -> None:
     plain = first(DRAW[name](cluster, None)).get_figure(root=True)

@@ -193,6 +193,7 @@ def rings() -> Comparison:
     return compare(names, runs=2, trials=200, hours=1, threads=2)
 
 
+@pytest.mark.slow
 def test_rings_in_random_orders_grow_as_their_papers_say(rings: Comparison) -> None:
     orders = {name: growth.order for name, growth in rings.orders.items()}
     assert orders == dict.fromkeys(orders, "n log n") | {"le_lann": "n^2"}
@@ -359,6 +360,7 @@ class LowestLeads(el.UserProtocol):
         return ("leader" if leader == ctx.node else "follower"), leader, 0
 
 
+@pytest.mark.slow
 def test_user_protocols_are_reported_and_compared() -> None:
     mine = LowestLeads(3)
     report = requirements(
@@ -405,6 +407,7 @@ def test_bad_requirements_arguments_are_refused(arguments: dict[str, Any], said:
 # --- the table ------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comparison) -> None:
     frame = three.to_frame()
     assert set(frame.protocol) == {"raft", "bully", "le_lann"}
@@ -547,6 +550,7 @@ def run(*arguments: str) -> str:
     return result.stdout
 
 
+@pytest.mark.slow
 def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
     few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1",
            "-q"]  # fmt: skip

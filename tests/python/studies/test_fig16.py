@@ -69,6 +69,7 @@ def test_ks_distance_matches_a_hand_calculation() -> None:
 # --- the experiment -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_every_curve_is_within_the_models_distance_of_the_paper(fitted: fig16.Fig16) -> None:
     """Two distances add up: the model's own, and that of 1,000 trials to the model.
 
@@ -204,6 +205,7 @@ def test_table_is_aligned_and_names_what_is_not_published() -> None:
     assert "<table" in result._repr_html_()
 
 
+@pytest.mark.slow
 def test_plot_draws_both_panels(fitted: fig16.Fig16) -> None:
     top, bottom = fitted.plot()
     assert [ax.get_xscale() for ax in (top, bottom)] == ["log", "log"]

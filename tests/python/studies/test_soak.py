@@ -19,6 +19,7 @@ from electionlab.studies.soak_testing.run import _play, _schedules
 SEED = 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", configurations.CONFIGURATIONS)
 def test_all_nodes_agree_after_every_fault_schedule(line: str) -> None:
     results = []
@@ -31,6 +32,7 @@ def test_all_nodes_agree_after_every_fault_schedule(line: str) -> None:
     assert found.agreed_ms <= found.bound_ms
 
 
+@pytest.mark.slow
 def test_every_kind_of_fault_is_injected() -> None:
     found = el.studies.soak(el.Swim(5), faults=10_000, kinds=list(KINDS), seed=SEED, max_failures=0)
     assert all(count for name, count in found.faults.items() if name != "commands"), found

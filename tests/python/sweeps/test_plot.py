@@ -140,6 +140,7 @@ def test_trials_of_pooled_points_are_combined() -> None:
         orders.plot_lines("nodes", "messages")
 
 
+@pytest.mark.slow
 def test_map_has_a_cell_for_every_pair(result: el.sweeps.Sweep) -> None:
     ax = result.plot_heatmap("nodes", "election_timeout_ms", "agreed_ms", "median")
     values = ax.images[0].get_array()
@@ -219,6 +220,7 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_sweep_command_does_what_python_does(file: Path, tmp_path: Path) -> None:
     out = tmp_path / "r.parquet"
     done = call("sweep", file, "--out", out, "--json")

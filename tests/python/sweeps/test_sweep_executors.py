@@ -68,6 +68,7 @@ def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path
     assert run(save=path, resume=True).digest == run().digest
 
 
+@pytest.mark.slow
 def test_processes_give_the_same_result() -> None:
     context = multiprocessing.get_context("spawn")
     custom = el.experiments.custom(count_events, until_ms=300)
@@ -82,6 +83,7 @@ def test_threads_of_an_executor_give_the_same_result() -> None:
         assert run(executor=pool).digest == run().digest
 
 
+@pytest.mark.slow
 def test_loky_gives_the_same_result() -> None:
     from loky import get_reusable_executor
 
@@ -95,6 +97,7 @@ def test_loky_gives_the_same_result() -> None:
         pool.shutdown()
 
 
+@pytest.mark.slow
 def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) -> None:
     """A scheduler, and two worker processes of which one is killed in the middle."""
     with warnings.catch_warnings():

@@ -79,6 +79,7 @@ def trials_in(path: Path) -> list[tuple[str, int]]:
     return found
 
 
+@pytest.mark.slow
 def test_a_truncated_journal_resumes_to_the_same_result(
     journal: Path, reference: tuple[bytes, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -124,6 +125,7 @@ for line in sys.stdin:
 """
 
 
+@pytest.mark.slow
 def test_a_killed_sweep_resumes_to_the_same_result(tmp_path: Path) -> None:
     path, script = tmp_path / "run.journal", tmp_path / "killer.py"
     script.write_text(KILLER)

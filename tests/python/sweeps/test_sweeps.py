@@ -67,6 +67,7 @@ def whole() -> el.sweeps.Sweep:
     return raft({"election_timeout_ms": RANGES, "nodes": [3, 5]})
 
 
+@pytest.mark.slow
 @hypothesis_settings(max_examples=12)
 @given(
     picked=st.lists(st.sampled_from(range(6)), min_size=1, max_size=6, unique=True),
@@ -455,6 +456,7 @@ def test_estimates_match_hand_calculations() -> None:
             estimate(values, bad)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statistic",
     ["median", "p90", "mean", "share", np.mean],

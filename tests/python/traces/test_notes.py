@@ -166,6 +166,7 @@ def run_with_double_vote() -> el.Cluster:
     return cluster
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems may reject an edited library")
 def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Path) -> None:
     runs = {name: solve() for name, solve in SOLUTIONS.items()}

@@ -93,6 +93,7 @@ def test_a_saved_run_loads_unchanged(protocol: Any, seed: int, tmp_path: Path) -
     assert again.read_bytes() == path.read_bytes()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ENGINE)
 def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
     jsonschema.Draft202012Validator.check_schema(SCHEMA)
@@ -217,6 +218,7 @@ def test_flipped_byte_is_refused_or_means_the_same(tmp_path: Path) -> None:
     assert same < 5
 
 
+@pytest.mark.slow
 def test_a_flipped_byte_is_detected_despite_a_valid_checksum(tmp_path: Path) -> None:
     """The rows must still match the replay, which another seed or option would change."""
     lines = small_file(tmp_path / "good")
@@ -478,6 +480,7 @@ def test_taking_a_trace_copies_no_rows() -> None:
     assert np.shares_memory(cluster.trace.columns["step"], cluster.trace.columns["step"])
 
 
+@pytest.mark.slow
 def test_views_do_not_change_when_the_cluster_does() -> None:
     cluster = el.Cluster(el.Raft(5), seed=2)
     kept: list[tuple[el.Trace, dict[str, Any], dict[str, Any], str, list[str]]] = []

@@ -197,6 +197,7 @@ def calls_with_one_bad_argument(name: str) -> Iterator[tuple[str, Any, tuple[Any
                 yield parameter.name, bad, args, {**given, parameter.name: bad}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CALLS)
 @pytest.mark.filterwarnings("ignore")
 def test_an_argument_of_the_wrong_type_is_named(name: str) -> None:

@@ -189,6 +189,7 @@ print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
 """
 
 
+@pytest.mark.slow
 def test_a_small_file_takes_little_memory(tmp_path: Path) -> None:
     """Rows are compared during the replay, not after it."""
     small = el.Cluster(el.Raft(3, election_timeout_ms=150), seed=1)
