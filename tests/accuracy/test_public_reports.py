@@ -42,7 +42,7 @@ def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
 
 @pytest.mark.parametrize("name", reports.SHOWN)
 def test_the_images_show_the_current_runs(name: str) -> None:
-    with Image.open(reports.PICTURES / f"{name}.png") as picture:
+    with Image.open(reports.IMAGES / f"{name}.png") as picture:
         assert picture.info["Comment"] == reports.runs_of(name), (
             "run dev/generate/public_reports.py"
         )
