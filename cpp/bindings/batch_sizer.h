@@ -1,5 +1,5 @@
-// Splits long work of the engine into batches of about 10 to 40 ms, so that Python can handle
-// Ctrl-C between them.
+// Splits a long computation of the engine into batches of about 10 to 40 ms, so that Python can
+// handle Ctrl-C between two batches.
 #pragma once
 
 #include <algorithm>
@@ -41,8 +41,9 @@ class BatchSizer {
     Clock::time_point began_ = Clock::now();
 };
 
-/// Ends a batch, releases the GIL briefly for other threads, calls `between` unless it is None, and
-/// starts the next batch. Returns the number of steps to run in that batch.
+/// Ends the current batch of work and starts the next one. Between the two batches, it briefly
+/// releases the GIL so that other threads can run, and calls the callback `between` if that is not
+/// None. Returns the number of steps to run in the new batch.
 inline std::int64_t next_batch(BatchSizer& batches, const pybind11::object& between) {
     batches.end();
     {

@@ -143,7 +143,8 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
         "Warnings about options that are allowed but risky, one sentence each.");
-    // Python checks node ids, and the size of a cluster with a Python protocol, against this limit.
+    // The Python package uses this limit to validate node ids. The limit also applies to the size
+    // of a cluster whose protocol is written in Python.
     m.attr("max_nodes") = max_nodes;
 }
 

@@ -151,9 +151,10 @@ class BoundReport {
         }
         return all;
     }
-    /// Returns the states along a run, beginning with its first state. `of` selects the kind of
-    /// run. It is "violation", "witness" (a run that reaches a requested condition), or the
-    /// "prefix" or "cycle" of a liveness counterexample.
+    /// Returns the states along a run, beginning with its first state. `of` selects the run.
+    /// "violation" selects a run that violates an invariant, and "witness" selects a run that
+    /// reaches a requested condition. "prefix" and "cycle" select the two parts of a liveness
+    /// counterexample.
     [[nodiscard]] py::list states(std::size_t number, const std::string& of) {
         const auto& found = report_->result();
         const auto& lasso = report_->liveness().counterexample;
@@ -195,8 +196,8 @@ class BoundReport {
     }
 
  private:
-    // Wraps a Python function so that a thread without the GIL can copy and release it. The deleter
-    // acquires the GIL.
+    // Wraps a Python function in a `shared_ptr`, so that a thread can copy and destroy the pointer
+    // without holding the GIL. The deleter acquires the GIL itself.
     static std::shared_ptr<py::function> hold(const py::function& function) {
         return {new py::function(function), [](py::function* f) {
                     const py::gil_scoped_acquire acquire;

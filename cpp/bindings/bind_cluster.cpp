@@ -52,8 +52,9 @@ Action read_action(const Cluster& cluster, const py::dict& action) {
     return action_from_value(from_python(action, "action"), cluster.scope());
 }
 
-// Converts a Python object to a node id, or throws if it names no node. This function does the
-// check itself, because pybind11's own error would print signatures instead of the allowed values.
+// Converts a Python object to a node id, and throws if the cluster has no such node. The conversion
+// is not left to pybind11, because its error message would list C++ signatures instead of the
+// allowed values.
 NodeId check_node(const Cluster& cluster, const py::handle& node, const char* name = "node") {
     if (py::isinstance<py::str>(node)) {
         // A string is either "leader" or the name of a service.
@@ -86,8 +87,9 @@ StopWhen stop_of(const std::string& text) {
             "must be 'never', 'leader', 'agreement', 'no_leader' or 'violation'");
 }
 
-// Runs the cluster in batches, so that Ctrl-C works. The GIL is released unless `watch` is given or
-// the protocol is written in Python.
+// Runs the cluster in short batches, so that Python can handle Ctrl-C between them. The GIL is
+// normally released during a batch. It stays held if there is a `watch` callback or if the
+// protocol is written in Python.
 bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_steps,
          const std::string& stop, const std::optional<py::function>& watch, bool in_python,
          const std::optional<py::dict>& condition) {
@@ -141,8 +143,8 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
     return false;
 }
 
-// Returns a copy of the cluster that has the same Python class. It is created with `__new__`, so
-// `__init__` does not run.
+// Returns a copy of the cluster. The copy has the same Python class as the original. It is created
+// with `__new__`, so `__init__` does not run.
 py::object forked(const py::object& cluster) {
     auto copy = cluster.cast<const Cluster&>().fork();
     PyTypeObject* const type = Py_TYPE(cluster.ptr());

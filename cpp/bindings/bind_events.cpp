@@ -1,4 +1,5 @@
-// Python bindings for `Event`, which has happened, and `PendingEvent`, which may happen next.
+// Python bindings for simulation events. An `Event` has already happened, and a `PendingEvent` may
+// happen next.
 #include <map>
 #include <string>
 #include <tuple>
@@ -126,8 +127,9 @@ py::tuple reduce(Bound e, const Value& fields) {
                        std::string(timer_name(*e.description, e.event.timer)), to_python(fields)));
 }
 
-// Rebuilds a pickled event. Its protocol may not be loaded in this process, so the event gets a
-// minimal description that holds only its message name and timer name.
+// Rebuilds a pickled event. The event's protocol may not be loaded in this process. The event
+// therefore gets a minimal protocol `Description`, which holds only the names of the event's
+// message and timer.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
                          const std::string& timer, const py::object& fields) {
     static std::map<std::pair<std::string, std::string>, Description> descriptions;

@@ -1,4 +1,5 @@
-// Python bindings for the engine's distributions, so that Python samples them with the same code.
+// Python bindings for the engine's probability distributions. Python uses them to draw samples with
+// the same code as the engine.
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 

@@ -1,4 +1,5 @@
-// Python bindings for the debugger's session, which works on clusters that Python owns.
+// Python bindings for a debugger session. The clusters that a session works on are owned by Python
+// objects.
 #include <memory>
 
 #include <pybind11/pybind11.h>
@@ -15,7 +16,8 @@ namespace py = pybind11;
 namespace electionlab::bindings {
 namespace {
 
-// Returns a pointer to the C++ cluster that keeps its Python object alive.
+// Returns a shared pointer to the C++ cluster inside the Python object `cluster`. The pointer keeps
+// that Python object alive.
 std::shared_ptr<Cluster> shared_cluster(const py::object& cluster) {
     return {std::make_shared<py::object>(cluster), &cluster.cast<Cluster&>()};
 }

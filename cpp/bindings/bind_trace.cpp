@@ -1,5 +1,5 @@
-// Python bindings for traces. Columns are exposed without copying, and rows as dictionaries or
-// text.
+// Python bindings for traces. A trace is a table that records a run. Python can read the table's
+// columns without copying them, and can read each row as a dictionary or as text.
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>

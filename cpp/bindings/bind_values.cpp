@@ -1,5 +1,5 @@
-// Exposes the engine's validation of settings and quorums, so that Python can reject an invalid
-// value as soon as it is created.
+// Python bindings for the engine's validation of settings and quorums. Python uses them to reject
+// an invalid setting as soon as the user creates it.
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 

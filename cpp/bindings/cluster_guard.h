@@ -30,8 +30,9 @@ class ClusterGuard {
  private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
-        // Check again under a lock that the cluster is free. Without the GIL, two threads may both
-        // have passed the same check in the type caster's `load` below.
+        // Check again that the cluster is not in use, this time under a lock. The type caster's
+        // `load` method below has made the same check, but without the GIL two threads may both
+        // have passed it.
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {
@@ -49,8 +50,9 @@ class ClusterGuard {
 
 namespace pybind11::detail {
 
-// Converts the cluster argument of every call from Python. Unlike pybind11's default conversion, it
-// rejects a cluster that is in use, or whose __init__ has not run or has failed.
+// Converts the cluster argument of every call from Python. Unlike pybind11's default conversion,
+// this one rejects a cluster that is in use. It also rejects a cluster whose `__init__` has not run
+// or has failed.
 template <>
 struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster> {
     bool load(handle source, bool convert) {

@@ -38,7 +38,8 @@ py::object to_python(const Value& value) {
 
 namespace {
 
-// The deepest nesting that is converted. A limit is needed because a list may contain itself.
+// The maximum nesting depth of a Python value that is converted. A limit is needed because a list
+// may contain itself.
 constexpr int max_depth = 100;
 
 // Converts a Python string to UTF-8. Throws `InvalidArgument` if it cannot be encoded, for example

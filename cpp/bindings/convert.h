@@ -15,8 +15,9 @@ namespace electionlab::bindings {
 /// Converts a value to None, bool, int, float, str, list or dict.
 pybind11::object to_python(const Value& value);
 
-/// Converts a Python object to a `Value`. It also accepts tuples, sets (which it sorts) and NumPy
-/// values. For any other type it throws `InvalidArgument` (ValueError) that mentions `name`.
+/// Converts a Python object to a `Value`. The object may be None, a bool, a number, a string, a
+/// list, a dict, a tuple, a set or a NumPy value. A set becomes a sorted list. Any other type
+/// throws an `InvalidArgument` (ValueError in Python) that mentions `name`.
 Value from_python(pybind11::handle object, const std::string& name);
 
 /// Returns a read-only NumPy array that points at `data` without copying it. The array holds a

@@ -18,7 +18,8 @@ void bind_scenario(pybind11::module_& m);
 void bind_session(pybind11::module_& m);
 void bind_values(pybind11::module_& m);
 
-/// An event as Python sees it. Message and timer names are looked up in `description` on demand.
+/// The C++ side of a Python `Event` object. The names of the event's message and timer are looked
+/// up in the protocol's `description` on demand.
 struct BoundEvent {
     Event event;
     const Description* description;

@@ -10,9 +10,9 @@ namespace {
 
 class Copier {
  public:
-    /// Returns a deep copy of `value`, or null if it cannot be copied here. `owners` is the
-    /// reference count that `value` has if it occurs only once in the data being copied. A higher
-    /// count means that `value` may occur several times.
+    /// Returns a deep copy of `value`, or null if this class cannot copy it. `owners` is the
+    /// expected reference count of a value that occurs only once in the data. If the actual count
+    /// is higher, `value` may occur several times.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);
@@ -21,8 +21,8 @@ class Copier {
             // Give up, because a value that is nested this deeply may contain itself.
             return {};
         }
-        // Copy an object only once even if it occurs several times, so that all its occurrences in
-        // the copy also refer to one object.
+        // If an object occurs several times in the data, copy it only once. All its occurrences
+        // then share one copy, just as they shared the original.
         const bool may_be_shared = depth > 0 && Py_REFCNT(value) > owners;
         if (may_be_shared) {
             if (const auto known = copies_.find(value); known != copies_.end()) {
@@ -100,8 +100,8 @@ class Copier {
         }
         py::object copied = steal(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
                                                                  : PyFrozenSet_New(own.ptr()));
-        // Return the copy only if its items can be sorted, because traces print a set in ascending
-        // order.
+        // Return the copy only if its items can be sorted. The items must be sortable because a
+        // trace prints each set in ascending order.
         return PyList_Sort(own.ptr()) == 0 ? copied : py::object();
     }
     py::object copy_dict(PyObject* value, int depth) {

@@ -5,9 +5,10 @@
 
 namespace electionlab::bindings {
 
-/// Returns the same result as `copy.deepcopy` for None, bools, numbers and strings, and for lists,
-/// tuples, sets, dicts and ordinary dataclasses of them. Returns null if `value` contains another
-/// type, or a number that a state may not hold. The caller then falls back to Python code.
+/// Returns the same result as `copy.deepcopy`, but only for plain data. Plain data is None, bools,
+/// numbers and strings, nested in lists, tuples, sets, dicts and ordinary dataclasses. Returns null
+/// if `value` contains any other type, or a number that is not allowed in a node's state. The
+/// caller then falls back to Python code.
 pybind11::object copy_plain(pybind11::handle value);
 
 }  // namespace electionlab::bindings

@@ -1,9 +1,10 @@
 // Adapts a protocol written in Python to the interface that the engine uses for every protocol.
 //
-// The Python object's method `_handle` runs one input on a copy of the state, and returns the new
-// state and the effects as plain tuples. This adapter only converts them. States and messages are
-// shared references to objects that are never changed in place, so copying a node is cheap and
-// safe. Every call needs the GIL, so a cluster of such a protocol holds the GIL while it runs.
+// The Python object's method `_handle` processes one input on a copy of the node's state. It
+// returns the new state and the effects as plain tuples, which this adapter converts to C++ types.
+// States and messages are shared references to objects that are never changed in place, so copying
+// a node is cheap and safe. Every call needs the GIL, so a cluster of such a protocol holds the GIL
+// while it runs.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +21,8 @@
 
 namespace electionlab::bindings {
 
-/// Gives a Python object value semantics. It is compared with ==, and it is converted to plain data
-/// for hashing and printing.
+/// Wraps a Python object so that the engine can treat it as a value. Two wrappers are compared with
+/// Python's `==`. For hashing and printing, the object is converted to plain data.
 class Object {
  public:
     Object() = default;
@@ -49,8 +50,8 @@ struct PythonMessage {
 
 /// The protocol that a caller selected, either by its name or as a Python object.
 struct ChosenProtocol {
-    /// Owns the protocol if it is written in Python, and is null otherwise. Clusters and trials
-    /// share this ownership.
+    /// Owns the protocol if it is written in Python, and is null otherwise. The clusters and sweeps
+    /// that run the protocol share this ownership.
     std::shared_ptr<const AnyProtocol> in_python;
     CatalogEntry entry;
 };
@@ -58,8 +59,8 @@ struct ChosenProtocol {
 /// Returns copies of a Python protocol's node state, under the keys "disk", "durable" and "memory".
 pybind11::dict python_state(const NodeState& state);
 
-/// Resolves a protocol's name or an `electionlab.UserProtocol`. Throws `InvalidArgument` for any
-/// other object.
+/// Returns the protocol that `protocol` refers to. The argument is either the name of a protocol or
+/// an `electionlab.UserProtocol`. Any other object throws `InvalidArgument`.
 ChosenProtocol choose_protocol(const pybind11::object& protocol);
 
 }  // namespace electionlab::bindings

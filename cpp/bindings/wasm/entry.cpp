@@ -1,5 +1,5 @@
-// The WebAssembly entry points of a saved debugger page. Each instance of the module holds one
-// session.
+// The WebAssembly entry points for the debugger when it runs in a saved HTML page. Each instance of
+// the WebAssembly module holds one debugger session.
 //
 // The caller is web/engine.js. It builds a request on a stack of values, calls `answer`, and reads
 // the reply as JSON. This file handles "open" and "export", and the session handles all other
@@ -20,7 +20,7 @@
 
 namespace electionlab {
 
-// Never finds a protocol, because a saved debugger page cannot load protocol libraries.
+// Always returns nullptr, because a debugger in a saved HTML page cannot load protocol libraries.
 const CatalogEntry* find_loaded(std::string_view) { return nullptr; }
 
 namespace {
@@ -53,7 +53,8 @@ Value open_trace(const Value& request) {
     return reply;
 }
 
-// Returns the text of the current branch's trace file, without its checksum.
+// Exports the debugger's current branch of the run. Returns the text of a trace file for that
+// branch, without the checksum.
 Value export_trace() {
     const auto cluster = session->branch().at(session->branch().last());
     const Trace& trace = session->branch().trace();
@@ -98,8 +99,9 @@ EL_EXPORT(push_whole) void push_whole(std::int64_t value) { stack.emplace_back(v
 EL_EXPORT(push_number) void push_number(double value) { stack.emplace_back(value); }
 EL_EXPORT(stack_size) std::size_t stack_size() { return stack.size(); }
 
-// Replaces the values on the stack from position `first` on with one list. With `as_dict`, it reads
-// them as alternating keys and values and builds a dictionary.
+// Pops the values from position `first` to the top of the stack, and pushes one list that holds
+// them. If `as_dict` is true, it reads the values as alternating keys and values, and pushes a
+// dictionary instead.
 EL_EXPORT(collect) void collect(std::size_t first, bool as_dict) {
     Value::List list(stack.begin() + first, stack.end());
     Value::Dict dict;
@@ -149,8 +151,9 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
     } else if (point <= 15) {
         fixed.resize(point, '0');
     } else {
-        // Print every digit of this large number. It does not matter if `text` truncates the
-        // digits, because the scientific form is then shorter and is chosen instead.
+        // Print every digit of this large number. The buffer `text` may be too small for all
+        // digits. That does no harm, because the scientific form is then shorter and is chosen
+        // instead.
         std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
         fixed = text;
     }

@@ -15,12 +15,13 @@
 
 namespace electionlab {
 
-/// One protocol of the catalog, with factories for its clusters, trials and checker rules. Each
-/// method validates its arguments, and throws `InvalidArgument` with the name of an invalid one.
+/// One protocol of the catalog. An entry creates what is needed to run the protocol in a single
+/// simulation, in a sweep of many simulations or in the model checker. Each method validates its
+/// arguments. It throws `InvalidArgument` with the argument's name if one is invalid.
 class CatalogEntry {
  public:
-    /// `any` must outlive this entry. If `any` supports only 64 members, `large` may be a variant
-    /// of the same protocol for larger clusters.
+    /// The protocol `any` must outlive this entry. Some protocols support only 64 members. For
+    /// those, `large` may point to a variant of the same protocol that supports larger clusters.
     explicit CatalogEntry(const AnyProtocol& any, const AnyProtocol* large = nullptr)
         : protocol_(&any), large_(large != nullptr ? large : &any) {}
 
@@ -29,18 +30,18 @@ class CatalogEntry {
     /// Validates a dictionary of options for a cluster of `nodes` members, and returns it with the
     /// defaults filled in.
     Value check_options(const Value& options, NodeId nodes) const;
-    /// Returns one sentence of warning for each option that is allowed but risky.
+    /// Returns a warning message for each option whose value is allowed but risky.
     [[nodiscard]] std::vector<std::string> option_warnings(const Value& options,
                                                            NodeId nodes) const;
     /// Creates a cluster at time 0.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;
-    /// Returns a factory for objects that run trials of `experiment`. Each thread calls the factory
-    /// to get its own runner.
+    /// Returns a factory that creates runners. A runner executes trials of `experiment`, where each
+    /// trial is one simulation. Each thread calls the factory to get its own runner.
     [[nodiscard]] RunnerFactory make_trials(const Value& options, NodeId nodes, const Value& config,
                                             Experiment experiment) const;
-    /// Creates the transition rules for the model checker, which run the same handlers as a
-    /// simulation.
+    /// Creates the transition rules for the model checker. These rules run the same protocol
+    /// handlers as a simulation does.
     [[nodiscard]] std::unique_ptr<check::Rules> make_rules(
         const Value& options, NodeId nodes, const check::RulesRequest& request) const;
 
@@ -66,8 +67,9 @@ std::span<const CatalogEntry> catalog();
 /// name of its base protocol followed by "_with_workload".
 std::span<const CatalogEntry> catalog_with_workload();
 
-/// Finds a built-in protocol, a variant with a workload, or a loaded protocol (see loaded.h) by its
-/// name. If there is none, it throws `InvalidArgument` with the names of the built-in protocols.
+/// Finds a protocol by its name. It searches the built-in protocols, their variants with a
+/// workload, and the protocols loaded from libraries (see loaded.h). If the name is unknown, it
+/// throws an `InvalidArgument` that lists the built-in protocols.
 const CatalogEntry& find_protocol(std::string_view name);
 
 }  // namespace electionlab

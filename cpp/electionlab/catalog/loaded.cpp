@@ -37,8 +37,9 @@ std::string read_library(const std::string& path) {
     return content;
 }
 
-// Searches the file's bytes for the engine version. This must happen before loading, because
-// loading a library runs its initialisers, and an incompatible library must not run at all.
+// Throws unless the library was compiled for this version of the engine. The check searches the
+// file's bytes instead of loading the library. Loading would run the library's initialisers, and an
+// incompatible library must not run at all.
 void check_library_version(const std::string& path, const std::string& content) {
     static constexpr std::string_view before = EL_LIBRARY_MARK;
     const std::size_t mark = content.find(before);

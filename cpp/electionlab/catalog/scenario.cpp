@@ -231,8 +231,9 @@ class Runner {
     }
 
  private:
-    /// Counts `steps` of work. When the current batch of steps is used up, it calls `next_batch_`,
-    /// which lets the caller interrupt a long scenario and returns the size of the next batch.
+    /// Subtracts `steps` from the current batch of work. When the batch is used up, this method
+    /// calls `next_batch_`. That callback can interrupt a long scenario, and it returns the size of
+    /// the next batch.
     void count_steps(std::int64_t steps) {
         left_ -= steps;
         if (left_ <= 0) {
@@ -310,9 +311,9 @@ class Runner {
         return "";
     }
 
-    // Executes the directive `run`. Depending on its arguments, the cluster runs until a given time
-    // (`for_ms`, `until_ms`), until there is a leader, agreement or a violation, or until the
-    // condition given by the other key=value arguments holds.
+    // Executes the scenario directive `run`. With `for_ms` or `until_ms`, the cluster runs until
+    // that time. With the word `leader`, `agreement` or `violation`, it runs until there is one.
+    // Other key=value arguments, such as `role=leader`, describe a condition to wait for.
     std::string run_on(const Directive& d) {
         Value::Dict entries;
         for (const auto& entry : d.entries) {
@@ -529,7 +530,8 @@ std::string run_scenario(std::string_view text, const NextBatch& next_batch) {
         text.remove_prefix(std::min(end + 1, text.size()));
         ++number;
         if (in_output && !line.empty()) {
-            continue;  // skip the old output, which is replaced
+            // Skip this line of the old expected output, because the actual output replaces it.
+            continue;
         }
         if (in_output) {
             in_output = false;

@@ -39,8 +39,8 @@
 
 namespace electionlab {
 
-/// Runs a scenario, and returns its text with every output replaced by what the engine prints. The
-/// result equals the input if the scenario passes. For an invalid directive it throws
+/// Runs a scenario. Returns the scenario's text, with each expected output replaced by the actual
+/// output. The scenario passes if the returned text equals `text`. An invalid directive throws
 /// `InvalidArgument` with the line number.
 std::string run_scenario(
     std::string_view text, const NextBatch& next_batch = [] { return INT64_MAX; });

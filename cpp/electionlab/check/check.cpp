@@ -160,8 +160,8 @@ std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description&
     return pinned;
 }
 
-// Rejects settings that cannot be combined with a state-space reduction. The reductions are sound
-// only if an additional message in flight can never disable a step.
+// Throws if the request combines a state-space reduction with a setting that the reduction does not
+// support. A reduction is sound only if an extra message in flight never prevents a step.
 void check_reduction(const Request& request) {
     const auto refuse_if = [&](bool condition, const char* why) {
         if (condition && request.search.reduction != Reduction::none) {
@@ -180,9 +180,9 @@ void check_reduction(const Request& request) {
               "flight as it can; use bounds.copies instead");
 }
 
-// Converts the given clock rates to the duration by which each actor's clock advances in one tick.
-// Throws unless each duration is a whole number of nanoseconds and each rate is one that the
-// simulator supports.
+// Converts the clock rates in `given` to one duration for each member and service. That duration is
+// how far its clock advances in one tick. Throws if a rate is outside the simulator's range of 0.5
+// to 1.5, or if a duration is not a whole number of nanoseconds.
 std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors) {
     constexpr std::int64_t billion = 1'000'000'000;
     std::vector<Duration> steps(actors, tick);
@@ -433,8 +433,9 @@ void Report::run() {
     add_bounds(result_.bounds_hit);
 }
 
-// Adds to `bounds_hit` the reasons for an incomplete search that every kind of search shares. These
-// are unexplored clock values, unexplored random draws, and the bound on time.
+// Appends to `bounds_hit` three reasons why any kind of search may be incomplete. "clock" means
+// that a handler depends on clock values that were not explored. "draws" means that some random
+// outcomes were not explored. "time" means that a run reached the limit on simulated time.
 void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
     if (rules_->reads_clock()) {
         bounds_hit.emplace_back("clock");

@@ -32,8 +32,8 @@ struct Request {
                               NodeId actors);
 };
 
-/// Runs a check and holds its result. It keeps the state space alive, so that the states in a
-/// counterexample can be inspected afterwards.
+/// Runs the model checker and holds its result. A report keeps the state space alive, so that the
+/// caller can inspect the states of a counterexample afterwards.
 class Report {
  public:
     Report(std::unique_ptr<Rules> rules, Request request);
@@ -49,15 +49,16 @@ class Report {
     [[nodiscard]] Value liveness_value() const;
     [[nodiscard]] Space& space() const { return *space_; }
     [[nodiscard]] const Request& request() const { return request_; }
-    /// Converts a state graph to a dictionary of depths, violated invariants and steps. The states
-    /// themselves are left out.
+    /// Converts a state graph to a dictionary with the keys "nodes" and "edges". Each node lists
+    /// its depth and the invariants that it violates, but not the state itself. Each edge lists its
+    /// step.
     [[nodiscard]] Value graph_value(const StateGraph& graph) const;
-    /// Converts a step to a dictionary for display and replay, such as {"step": "deliver", "node":
-    /// 2, ...}. `ticks` is the number of ticks before the step.
+    /// Converts a step to a dictionary for display and replay. An example is {"step": "deliver",
+    /// "node": 2, ...}. `ticks` is the number of clock ticks that passed before the step.
     [[nodiscard]] Value step_value(const Step& step, std::int64_t ticks) const;
     [[nodiscard]] Value path_value(const Path& path, std::int64_t ticks = 0) const;
-    /// Returns the liveness counterexample as a finite run, which consists of the steps that lead
-    /// to its cycle and `rounds` repetitions of that cycle.
+    /// Returns the liveness counterexample as a finite run. The run first takes the steps that lead
+    /// to the counterexample's cycle, and then repeats that cycle `rounds` times.
     [[nodiscard]] Path unrolled(int rounds);
     [[nodiscard]] Value to_value() const;
 

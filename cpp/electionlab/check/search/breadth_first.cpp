@@ -15,18 +15,19 @@
 namespace electionlab::check {
 namespace {
 
-// A transition or state that the search must report, because it violates an invariant or is an
-// example of a condition that should be reachable (a `sometimes` predicate).
+// A transition or state that the search must report. It either violates an invariant or satisfies a
+// `sometimes` predicate (a condition that the user expects to be reachable).
 struct Finding {
     StateId from = no_state;        // the parent state, or `no_state` for the initial state
     std::uint64_t fingerprint = 0;  // fingerprint of the state that was reached
     std::uint64_t bits = 0;         // one bit for each violated invariant
-    std::uint64_t wanted = 0;       // one bit for each `sometimes` predicate that holds
+    // One bit for each `sometimes` (reachability) predicate that holds in the state.
+    std::uint64_t wanted = 0;
 };
 
-// The results of expanding one chunk (a group of consecutive states) of the search queue. If the
-// search uses several threads, the results also list the successors that may be new, in the order
-// in which they were found.
+// The results of expanding one chunk of the search queue. A chunk is a group of consecutive states.
+// A multi-threaded search also stores here the successor states that may be new, in the order in
+// which it found them.
 struct ChunkResult {
     struct Candidate {
         std::uint64_t fingerprint;
@@ -80,7 +81,8 @@ class BreadthFirst {
  private:
     // The threads expand this many chunks of the queue before their results are merged.
     static constexpr std::size_t batch_size = 64;
-    // The successors of this many states are prefetched together before they are looked up.
+    // The search expands this many states at a time. It prefetches the hash table entries of all
+    // their successors before it looks up the first successor.
     static constexpr std::size_t group = 8;
 
     // A state whose transitions have been listed. `first` is the index of its first transition in
@@ -168,8 +170,8 @@ class BreadthFirst {
     }
 
     // Computes the successors of the states in one chunk of the search queue. To avoid cache
-    // misses, it takes a few states at a time, and prefetches the hash table slots of all their
-    // successors before the first lookup.
+    // misses, this function expands a few states at a time. It prefetches the hash table entries of
+    // all their successors before it looks up the first successor.
     void expand(int thread, std::size_t task) {
         ChunkResult& f = chunk_results_[task];
         f.clear();
@@ -224,9 +226,9 @@ class BreadthFirst {
         }
     }
 
-    // Inserts a successor directly into the visited set, which is safe only in a single-threaded
-    // search. A violating state is reported once for each transition that reaches it in this batch,
-    // because a multi-threaded search does the same and the results must be equal.
+    // Inserts a successor state directly into the visited set. Only a single-threaded search may do
+    // this. If several transitions in this batch reach the same violating state, each one adds a
+    // finding. A multi-threaded search behaves that way, and both searches must give equal results.
     void insert_directly(StateId from, GlobalState state, const Transition& t, ThreadData& own,
                          ChunkResult& f) {
         const auto shard = static_cast<std::uint32_t>(t.fingerprint % Visited::shards);
@@ -284,9 +286,10 @@ class BreadthFirst {
         }
     }
 
-    // Reports the violations and witnesses found at the depth that was just completed, and moves on
-    // to the next depth. The search is breadth-first, so the reported runs are shortest ones.
-    // Returns false if the search is over.
+    // Finishes the current depth of the search and moves on to the next depth. First it reports the
+    // invariant violations and the example runs for `sometimes` (reachability) predicates. These
+    // runs are as short as possible, because the search is breadth-first. Returns false if the
+    // search is over.
     bool next_level() {
         std::size_t found = 0;
         for (const Frontier& shard : next_) {
@@ -330,7 +333,7 @@ class BreadthFirst {
         for (StateId id = finding.from; id != no_state; id = visited_.parent(id)) {
             wanted.push_back(visited_.fingerprint_of(id));
         }
-        wanted.pop_back();  // the initial state needs no step
+        wanted.pop_back();  // Remove the initial state, because no step is needed to reach it.
         std::reverse(wanted.begin(), wanted.end());
         Path path;
         path.states.push_back(space_.initial(thread_data_[0].worker));
@@ -381,8 +384,8 @@ class BreadthFirst {
         result_.depth = static_cast<std::int64_t>(result_.levels.size()) - 1;
         if (!collector_.should_continue(static_cast<std::int64_t>(visited_.size()),
                                         static_cast<std::int64_t>(waiting), bytes())) {
-            // The search stops before this depth is complete. Report what it found anyway, because
-            // those runs are still shortest ones.
+            // The search stops before it has finished this depth. Report the findings so far
+            // anyway, because the runs that lead to them are still as short as possible.
             report_findings();
         }
     }
@@ -410,11 +413,13 @@ class BreadthFirst {
     // the index of a chunk in that shard's queue.
     std::vector<std::pair<std::size_t, std::size_t>> tasks_;
     std::vector<ChunkResult> chunk_results_;
-    // The violations and witnesses found at the current depth, which have not been reported yet.
+    // The findings at the current depth that have not been reported yet. A finding is an invariant
+    // violation, or a state that satisfies a `sometimes` (reachability) predicate.
     std::vector<Finding> level_findings_;
     const bool single_threaded_;
-    // The violations and witnesses found in the current batch of states, keyed by the state's
-    // fingerprint. Only a single-threaded search uses this map.
+    // Maps the fingerprint of a state to the finding (such as an invariant violation) in that
+    // state. The map covers only the current batch of states, and only a single-threaded search
+    // uses it.
     std::unordered_map<std::uint64_t, Finding> batch_findings_;
 };
 

@@ -1,5 +1,6 @@
-// The bookkeeping that all searches share. It records invariant violations and witnesses (runs that
-// reach a requested condition), enforces the bounds, reports progress and builds the result.
+// The bookkeeping that all searches share. `Collector` records invariant violations, and example
+// runs that reach a requested condition (witnesses). It also enforces the bounds, reports progress
+// and builds the search result.
 #pragma once
 
 #include <chrono>
@@ -20,12 +21,13 @@ class Collector {
     /// Whether the search has conditions to evaluate on each state. If false, only the steps
     /// between states need to be checked.
     [[nodiscard]] bool checks_states() const { return checks_states_; }
-    /// Returns one bit for each `sometimes` (reachability) predicate that holds in `state` and for
-    /// which no example run has been found yet.
+    /// Returns a bit mask of the `sometimes` (reachability) predicates that hold in `state`. The
+    /// mask leaves out the predicates that already have an example run.
     [[nodiscard]] std::uint64_t witnessed_by(GlobalState state) const;
-    /// Records a run that violates the invariants in the bit mask `bits` and satisfies the
-    /// `sometimes` (reachability) predicates in the bit mask `wanted`. The callback `path` builds
-    /// the run, and is called only if one of these results is new.
+    /// Records a run that the search must report. `bits` is a bit mask of the invariants that the
+    /// run violates. `wanted` is a bit mask of the `sometimes` (reachability) predicates that it
+    /// satisfies. The callback `path` builds the run. It is called only if at least one of these
+    /// invariants or predicates has not been reported before.
     void found(std::uint64_t bits, std::uint64_t wanted, const std::function<Path()>& path);
     /// Whether the search should stop because it has found a violation and `stop_at_first` is set.
     [[nodiscard]] bool stops_at_violation() const {
@@ -43,8 +45,8 @@ class Collector {
     SearchResult result;
 
  private:
-    /// Whether nothing is left to search for, because an example run has been found for every
-    /// `sometimes` (reachability) predicate and there are no invariants to check.
+    /// Whether nothing is left to search for. That is the case if there are no invariants to check
+    /// and every `sometimes` (reachability) predicate already has an example run.
     [[nodiscard]] bool has_all_witnesses() const;
 
     const Space& space_;

@@ -30,8 +30,8 @@ class Frontier {
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), packed.begin(), packed.end());
     }
-    /// Encodes any `numbers` and then the state into the buffer `out`, which grows if needed.
-    /// Returns the bytes that were written.
+    /// Encodes the optional extra `numbers`, followed by `state`, into the buffer `out`. The buffer
+    /// grows if needed. Returns the bytes that were written.
     template <class... Numbers>
     static std::span<const std::uint8_t> pack(GlobalState state, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {
@@ -88,8 +88,9 @@ class Frontier {
         return chunks_.back();
     }
 
-    // The longest varint encoding of a 32-bit word. Each byte holds 7 bits of the word, lowest bits
-    // first, and its top bit is set if more bytes follow.
+    // The maximum number of bytes in the varint encoding of a 32-bit word. Each byte holds 7 bits
+    // of the word, starting with the lowest bits. The top bit of a byte is set if more bytes
+    // follow.
     static constexpr std::size_t max_bytes = 5;
     static std::uint8_t* put(std::uint32_t word, std::uint8_t* at) {
         for (; word >= 0x80; word >>= 7) {

@@ -27,9 +27,10 @@ struct StateGraph {
     std::vector<Edge> edges;
 };
 
-/// Returns the `limit` states nearest to the initial state, or fewer if the bound on depth is
-/// reached. With symmetry reduction, one state stands for all its permutations. Steps that a bound
-/// cuts off are left out.
+/// Returns the graph of the `limit` states that are nearest to the initial state. The graph has
+/// fewer states if the search reaches the bound on depth first. It leaves out the steps that exceed
+/// a bound. With symmetry reduction, states that differ only by a renaming of the nodes count as
+/// one state.
 StateGraph state_graph(Space& space, std::size_t limit);
 
 }  // namespace electionlab::check

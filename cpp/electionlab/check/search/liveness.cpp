@@ -27,9 +27,9 @@ bool is_fair(StepKind kind) {
            kind == StepKind::start;
 }
 
-// Returns `step` with `what` set to the plain id of its message. When time is modelled, `what`
-// identifies a message together with its remaining delay, so the same message would otherwise look
-// different after every tick.
+// Returns a copy of `step` in which `what` is the id of the message alone. If time is modelled,
+// `what` normally identifies a message together with its remaining delay. The same message would
+// then look different after every tick.
 Step by_message(const Space& space, Step step) {
     if (step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down ||
         step.kind == StepKind::lose || step.kind == StepKind::duplicate) {
@@ -81,10 +81,11 @@ class LassoSearch {
     struct Edge {
         // The successor state, or `no_index` if the step reaches the goal or exceeds a bound.
         Index to;
-        // The step that this edge takes. If it concerns a message, `step.what` is the plain message
-        // id, which stays the same while time passes (see `by_message`).
+        // The step that this edge takes. For a step that concerns a message, `step.what` identifies
+        // the message without its remaining delay, so the value stays the same while time passes.
         Step step;
-        // The amount that was subtracted from all epochs after the step, to make the lowest one 1.
+        // After each step, the search subtracts the same amount from all nonzero epochs so that the
+        // lowest epoch becomes 1. This field holds that amount.
         Epoch shift;
     };
     struct Node {
@@ -241,7 +242,7 @@ class LassoSearch {
                           static_cast<std::int64_t>(nodes_.size() - at), bytes(), seconds()});
     }
 
-    // Estimates the memory of the states, their edges and their entries in the two hash tables.
+    // Estimates how many bytes the search uses for its states, their edges and its two hash tables.
     [[nodiscard]] std::int64_t bytes() const {
         constexpr std::size_t entries = 2 * 40;
         const std::size_t states = nodes_.size() * (sizeof(Node) + entries) + state_bytes_;
@@ -249,8 +250,9 @@ class LassoSearch {
                result_.transitions * static_cast<std::int64_t>(sizeof(Edge)) * 3 / 2;
     }
 
-    // Looks for a state in which no fair step is enabled, so that a fair run may end there. States
-    // are in breadth-first order, so the first match has the shortest prefix.
+    // Looks for a state in which a fair run may end, because fairness forces none of the enabled
+    // steps to happen. The states are stored in breadth-first order, so the first match is the one
+    // nearest to the initial state.
     void find_terminal_state() {
         for (Index at = 0; at < nodes_.size(); ++at) {
             const auto& edges = nodes_[at].edges;
@@ -263,9 +265,10 @@ class LassoSearch {
         }
     }
 
-    // Finds the strongly connected components with an iterative form of Tarjan's algorithm (1972),
-    // and checks each for a fair cycle. If `shifted` is false, it ignores the edges that raise the
-    // lowest epoch, and so finds only cycles in which the epochs do not grow.
+    // Searches the state graph for a fair cycle. It finds the strongly connected components with an
+    // iterative form of Tarjan's algorithm (1972), and checks each component. If `shifted` is
+    // false, the search ignores the edges that raise the lowest epoch. It then finds only cycles in
+    // which the epochs do not grow.
     void find_cycle(bool shifted) {
         std::vector<Index> order(nodes_.size(), no_index), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
@@ -320,9 +323,10 @@ class LassoSearch {
     using Label = std::tuple<StepKind, NodeId, std::uint32_t>;
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
-    // Whether a fair cycle must take this step if the step stays enabled. If the cycle raises the
-    // epochs (`shifted`), the arrival of a message that carries an epoch is exempt. Such a message
-    // would fall further behind in each round, so it cannot stay in flight while the states repeat.
+    // Whether a fair cycle must take `step` if the step stays enabled. `shifted` means that the
+    // epochs grow in each round of the cycle. Such a cycle need not deliver a message that carries
+    // an epoch. That message cannot stay in flight while the states repeat, because its epoch would
+    // fall further behind in each round.
     [[nodiscard]] bool needs_fairness(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
@@ -331,9 +335,9 @@ class LassoSearch {
     }
 
     // Reports a counterexample if a fair run can stay in this strongly connected component forever.
-    // Such a run exists if every step that fairness applies to, and that is enabled in all states
-    // of the component, also occurs as an edge inside the component. If `shifted` is true, the
-    // component must also have an edge that raises the epochs.
+    // Fairness forces a step such as a delivery to happen if the step is enabled in all states of
+    // the component. Each forced step must therefore occur as an edge inside the component. If
+    // `shifted` is true, the component must also have an edge that raises the epochs.
     void check_component(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
         const auto inside = [&](Index at) {
@@ -370,8 +374,9 @@ class LassoSearch {
         make_cycle(component, enabled_in, shifted);
     }
 
-    // Builds and reports a fair cycle through the strongly connected component. Every step that
-    // fairness applies to is either taken in the cycle or disabled in one of its states.
+    // Builds and reports a fair cycle through the strongly connected component. A cycle is fair if
+    // it postpones no delivery, timer or similar step forever. So the cycle must either take each
+    // such step or visit a state in which the step is disabled.
     void make_cycle(const std::vector<Index>& component,
                     const std::map<Label, std::size_t>& enabled_in, bool shifted) {
         const Index first = component.front();  // the state nearest to the initial state
@@ -386,8 +391,9 @@ class LassoSearch {
             return std::any_of(nodes_[node].edges.begin(), nodes_[node].edges.end(),
                                [&](const Edge& e) { return label(e.step) == wanted; });
         };
-        // Extends `walk` by a shortest path that ends in a state accepted by `good_state`, or with
-        // an edge accepted by `good_edge`. Adds nothing if `good_state` accepts the current state.
+        // Extends `walk` by the shortest path to a target. A target is a state that `good_state`
+        // accepts or an edge that `good_edge` accepts. If the current state is already a target,
+        // `walk` does not change.
         const auto extend_walk = [&](const auto& good_state, const auto& good_edge) {
             std::map<Index, std::pair<Index, const Edge*>> from{{at, {no_index, nullptr}}};
             std::deque<Index> queue{at};
@@ -482,8 +488,9 @@ class LassoSearch {
         result_.counterexample = std::move(lasso);
     }
 
-    // Appends the step and the target state of `edge` to `path`. The graph stores states with
-    // lowered epochs, so this function adds `raised_` to get the real epochs back.
+    // Appends the step of `edge` and the resulting state to `path`. The search has subtracted the
+    // same amount from all epochs of each stored state, so this function adds that amount back to
+    // get the real epochs.
     void append_edge(Path& path, const Edge& edge) {
         std::vector<Transition> transitions;
         space_.expand(path.states.back(), unbounded_worker_, transitions);
@@ -516,7 +523,8 @@ class LassoSearch {
     const Predicate& goal_;
     const std::function<bool(const Progress&)>& progress_;
     Clock::time_point start_;
-    // The steps of the current state that were not explored because they exceed a bound.
+    // The steps that are enabled in the current state, but were skipped because they exceed a
+    // bound.
     std::vector<Step> cut_steps_;
     bool shifts_;
     std::size_t state_bytes_ = 0;

@@ -1,9 +1,10 @@
 // The liveness check. It verifies that every fair run eventually reaches a goal, or finds a fair
 // run that never does.
 //
-// A run is fair if no step that stays enabled is postponed forever (weak fairness). This applies to
-// deliveries, timers, ticks, resumes and heals, but faults need not happen. A counterexample is a
-// lasso: a prefix of steps, followed by a cycle that repeats forever. The cycle is empty if the
+// A run is fair if it does not postpone a step forever while that step stays enabled (weak
+// fairness). Fairness applies to message deliveries, timers, clock ticks, the end of a pause and
+// the healing of a partition. It does not force faults to happen. A counterexample is a lasso,
+// which is a prefix of steps followed by a cycle that repeats forever. The cycle is empty if the
 // prefix ends in a state in which no step has to happen.
 #pragma once
 
@@ -45,10 +46,11 @@ struct LivenessResult {
 /// reported if fairness would force it to take a step beyond the bounds, because that unexplored
 /// step might lead to the goal.
 ///
-/// If the protocol declares its epoch fields, each state is normalised so that its lowest epoch is
-/// 1. The bound on epochs then limits their spread, and `goal` must not depend on their absolute
-/// values. Steps that would behave differently with higher epochs are cut off. Each cycle is
-/// replayed three times with the real epochs before it is reported.
+/// If the protocol declares its epoch fields, the search subtracts the same amount from all epochs
+/// of a state so that the lowest epoch is 1. The bound on epochs then limits the difference between
+/// the highest and the lowest epoch, and `goal` must not depend on absolute epoch numbers. The
+/// search skips steps that would behave differently with higher epochs. It replays each cycle three
+/// times with the real epochs before it reports the cycle.
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 

@@ -8,9 +8,10 @@
 namespace electionlab::check {
 namespace {
 
-// Limits on how many invisible steps (steps that only send messages and change no node) the
-// reduction takes at once, because such steps could produce new messages forever. Stopping early is
-// sound, because the search still tries the remaining steps in the ordinary way.
+// These constants limit how many invisible steps the partial-order reduction takes in a row. An
+// invisible step sends messages but changes no node. Without limits, such steps could produce new
+// messages forever. Stopping early is sound, because the ordinary search still tries the remaining
+// steps.
 constexpr std::size_t max_chain_length = 3;
 constexpr int max_invisible_rounds = 4;
 constexpr std::int64_t max_invisible_copies = 8;
@@ -43,7 +44,8 @@ void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<
         }
     }
     // Keep the new state only if it still has every message of the old state. A message can be
-    // missing if a step delivered it and the bound on copies had kept it from being sent again.
+    // missing if one of the steps delivered it, and the limit on identical messages in flight
+    // prevented it from being sent again.
     if (space_.has_messages_of(state_, state)) {
         state.swap(state_);
         if (taken != nullptr) {
@@ -86,8 +88,9 @@ void PartialOrderReduction::try_step(const Step& step, Input input) {
         return;
     }
     chain_.push_back({step, entry.number});
-    // Also try to deliver the messages that this step sends. Delivering them loses nothing, because
-    // the steps in `chain_` change no node and can therefore be repeated to send them again.
+    // Also try to deliver the messages that this step sends. The search misses no run by delivering
+    // them now. The steps in `chain_` change no node, so they can be repeated to send the same
+    // messages again.
     if (!keeps_delivered_ && chain_.size() < max_chain_length) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);

@@ -1,9 +1,9 @@
 // Partial-order reduction. Steps whose order cannot matter are taken immediately, in one fixed
 // order.
 //
-// A step is invisible if it leaves its node unchanged and only sends messages, like a leader's
-// heartbeat. Unless it consumes a message, it cannot disable any other step or change its outcome.
-// docs/guides/checker.md has the full argument.
+// A step is called invisible if it only sends messages and leaves its node unchanged. A leader's
+// heartbeat is an example. An invisible step that consumes no message cannot disable another step
+// or change the outcome of another step. docs/guides/checker.md has the full argument.
 #pragma once
 
 #include <cstddef>
@@ -15,15 +15,16 @@
 
 namespace electionlab::check {
 
-/// Takes the invisible steps of a state, which are the steps that only send messages and change no
-/// node. This class is not thread-safe, so each thread needs its own instance.
+/// Applies partial-order reduction to a state by taking its invisible steps immediately. An
+/// invisible step sends messages but changes no node. This class is not thread-safe, so each thread
+/// needs its own instance.
 class PartialOrderReduction {
  public:
     PartialOrderReduction(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
-    /// Applies to `state` the steps that change no node but put more messages in flight. Appends
-    /// those steps to `taken` unless it is null. Every message that was in flight is still in
-    /// flight afterwards.
+    /// Advances `state` by the steps that put more messages in flight without changing any node. If
+    /// `taken` is not null, those steps are appended to it. Every message that was in flight before
+    /// is still in flight afterwards.
     void take(std::vector<std::uint32_t>& state, std::vector<Step>* taken = nullptr);
 
  private:
@@ -47,7 +48,8 @@ class PartialOrderReduction {
     std::vector<std::uint32_t> state_, next_, in_flight_;
 };
 
-/// Returns the run along `steps`, leaving out each optional step that no later step depends on.
+/// Returns the run that takes `steps`, but without the unneeded ones. Step i is left out if
+/// `optional[i]` is true and all later steps are still possible without it.
 Path without_unneeded_steps(Space& space, std::vector<Step> steps, std::vector<bool> optional);
 
 }  // namespace electionlab::check

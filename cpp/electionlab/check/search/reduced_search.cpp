@@ -1,6 +1,6 @@
-// A breadth-first search that explores fewer states. It applies partial-order reduction
-// (partial_order.h), and skips a state if an earlier state can do everything that the new one can
-// (subsumption.h).
+// A breadth-first search that explores fewer states than the ordinary one. It applies partial-order
+// reduction (partial_order.h). It also skips a new state if a visited state allows all the same
+// behaviour (subsumption.h).
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -60,8 +60,8 @@ class ReducedSearch {
     static constexpr std::size_t task_size = 64;   // states per task
     static constexpr std::size_t batch_size = 32;  // tasks per batch
 
-    // The step that leads to a state, and the stored state in which that step is taken. For the
-    // initial state, `parent` is `no_state`.
+    // Describes how the search reached a state, namely by taking `step` in the state `parent`. For
+    // the initial state, `parent` is `no_state`.
     struct Edge {
         StateId parent = no_state;
         Step step{};
@@ -83,7 +83,8 @@ class ReducedSearch {
     };
     struct Shard {
         SubsumptionTable table;
-        // The index in `table` of the first state at the depth that the search is currently adding.
+        // The search is currently adding the states of one depth to `table`. This is the index of
+        // the first of those states.
         std::size_t level_begin = 0;
         std::vector<Finding> findings{};
     };
@@ -214,8 +215,8 @@ class ReducedSearch {
         findings.clear();
     }
 
-    // Rebuilds the run that ends with `edge`. The search does not store the invisible steps that
-    // partial-order reduction took, so this function recomputes them.
+    // Rebuilds the run that ends with `edge`. Partial-order reduction takes extra steps that only
+    // send messages. The search does not store those steps, so this function recomputes them.
     Path path_to(Edge edge) {
         std::vector<Step> chosen;
         while (edge.parent != no_state) {
@@ -233,9 +234,9 @@ class ReducedSearch {
             state = follow(space_, {step}, state).states.back();
         }
         Path path = without_unneeded_steps(space_, steps, is_invisible);
-        // The run is known to be a shortest one only if it needs none of the steps that the
-        // reduction added. Its length then equals the depth at which the breadth-first search found
-        // it, and no run can be shorter than that.
+        // The search guarantees a shortest run only if the run needs none of the extra steps that
+        // partial-order reduction took. The run's length then equals its depth in the breadth-first
+        // search, and no run can be shorter than that.
         result_.shortest = result_.shortest && path.steps.size() == chosen.size();
         return path;
     }

@@ -22,8 +22,9 @@ class DepthFirst {
         std::int64_t states = -1;  // maximum number of states, or -1 for no limit
         std::optional<RandomStream> random{};
     };
-    /// A result to report, with the steps that lead to it. `bits` has one bit for each violated
-    /// invariant, and `wanted` has one for each `sometimes` (reachability) predicate that holds.
+    /// A result that the search must report, with the steps that lead to it. `bits` has one bit for
+    /// each violated invariant. `wanted` has one bit for each `sometimes` (reachability) predicate
+    /// that holds.
     struct Finding {
         std::uint64_t bits = 0, wanted = 0;
         std::vector<Step> steps;
@@ -32,8 +33,8 @@ class DepthFirst {
     DepthFirst(Space& space, const Collector& collector, Limits limits)
         : space_(space), collector_(collector), limits_(limits) {}
 
-    /// Runs the search. It calls `found` for each finding and `progress` periodically, and stops if
-    /// either returns false.
+    /// Runs the search. It calls `found` for each result to report, such as an invariant violation,
+    /// and it calls `progress` periodically. The search stops if either callback returns false.
     void run(const std::function<bool(const Finding&)>& found,
              const std::function<bool()>& progress) {
         std::vector<std::uint32_t> start = space_.initial(worker_);
@@ -115,9 +116,9 @@ class DepthFirst {
         std::size_t next = 0;
     };
 
-    // Marks a state as visited, and returns whether to expand it. With a bound on depth, a known
-    // state is expanded again if it is reached by a shorter path, because more of its successors
-    // then lie within the bound.
+    // Marks a state as visited, and returns whether the search should explore its successors. If
+    // the depth is bounded, a visited state is explored again when a shorter path reaches it. More
+    // of its successors then lie within the bound.
     bool visit(std::uint64_t fingerprint, std::size_t depth) {
         VisitedShard& shard = visited_.shard(fingerprint);
         const StateId known = shard.find(fingerprint);
@@ -312,9 +313,10 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
     return collector.finish(states);
 }
 
-// Runs a swarm of many small depth-first searches, which together reach further than one search of
-// the same cost. Each search tries the steps in its own random order. The searches run in
-// generations, and each generation doubles the limits on depth and states.
+// Runs a swarm search, which consists of many small depth-first searches. Together they reach
+// further than one search of the same cost. Each small search tries the steps in its own random
+// order. The searches run in groups called generations, and each generation doubles the limits on
+// depth and on the number of states.
 //
 // Source: Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6), 2011.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
@@ -450,7 +452,7 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
         result.collisions += !by_fingerprint.try_emplace(fingerprint, number).second;
         states.push_back({&place->first, parent, step});
         result.with_leader += has_leader(space, state);
-        // The 80 bytes are an estimate of what a state's entries in the two hash tables cost.
+        // A state's entries in the two hash tables take an estimated 80 bytes.
         bytes += sizeof(State) + place->first.capacity() + 80;
         return true;
     };

@@ -35,10 +35,11 @@ enum class Order : std::uint8_t {
 /// How a breadth-first search avoids states that cannot lead to anything new.
 enum class Reduction : std::uint8_t {
     none,
-    /// Skips a state if a visited state can do everything that the new one can. The reported runs
-    /// are still shortest ones.
+    /// Skips a new state if a visited state allows all the same behaviour. The reported runs are
+    /// still as short as possible.
     shortest,
-    /// Skips the same states as `shortest`, and also applies partial-order reduction.
+    /// Applies partial-order reduction, in addition to skipping redundant states as `shortest`
+    /// does.
     full,
 };
 
@@ -47,8 +48,9 @@ struct SearchSettings {
     /// Compares whole states instead of fingerprints, so that a hash collision cannot hide a state.
     /// It requires breadth-first order.
     bool exact = false;
-    std::uint64_t seed = 0;    ///< seed for random walks and swarm searches
-    std::int64_t runs = 1000;  ///< number of walks, or of searches in a swarm
+    std::uint64_t seed = 0;  ///< seed for random walks and swarm searches
+    /// The number of random walks, or the number of depth-first searches in a swarm search.
+    std::int64_t runs = 1000;
     /// The number of threads. The depth-first and exact searches always use one.
     int threads = 1;
     bool stop_at_first = true;  ///< stop at the first violation
@@ -56,9 +58,9 @@ struct SearchSettings {
     /// Called periodically. If it returns false, the search stops and returns its results so far.
     std::function<bool(const Progress&)> progress{};
     Reduction reduction = Reduction::none;
-    /// Decides whether a node's response to an input is independent of all other steps, so that
-    /// partial-order reduction may take it immediately. Tests replace this function with a
-    /// deliberately unsound one.
+    /// Decides whether partial-order reduction may take a step immediately. That is allowed if the
+    /// node's response (the `Reaction`) is independent of all other steps. Tests replace this
+    /// function with a deliberately unsound one.
     bool (*is_invisible)(const Rules&, const Reaction&) =
         [](const Rules&, const Reaction& reaction) { return reaction.after == reaction.before; };
 };
@@ -75,8 +77,8 @@ struct Violation {
     Path path;
 };
 
-/// An example run that reaches a state in which the `sometimes` predicate called `name` holds.
-/// `path` is absent if the search found no such run.
+/// An example run for the `sometimes` (reachability) predicate called `name`. The predicate holds
+/// in the last state of the run. `path` is absent if the search found no such run.
 struct Witness {
     std::string name;
     std::optional<Path> path;

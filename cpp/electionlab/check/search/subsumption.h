@@ -1,9 +1,9 @@
 // The visited set of the reduced search. It can tell whether a stored state subsumes a new one,
 // which means that exploring the new state would find nothing more.
 //
-// State A subsumes state B if the nodes are in the same states in both, A has all of B's messages
-// in flight, and A has used no more of the fault budget than B. The nodes can then do everything
-// from A that they can do from B.
+// State A subsumes state B if three conditions hold. Each node has the same state in A and B. Every
+// message in flight in B is also in flight in A. A has used no more of the fault budget than B. The
+// nodes can then do everything from A that they can do from B.
 #pragma once
 
 #include <algorithm>
@@ -31,17 +31,16 @@ class SubsumptionTable {
 
     explicit SubsumptionTable(const Space& space) : space_(space) {}
 
-    /// Returns a hash of the node states, the past leaders and the partition. It is the same for
-    /// all permutations of the node ids.
+    /// Returns a hash that covers the state of each node, the leaders of past epochs and the
+    /// current network partition. Renaming the nodes does not change this hash.
     static std::uint64_t key(const Space& space, GlobalState state,
                              std::vector<std::uint64_t>& sums) {
         space.sum_up_nodes(state, mix64(space.used(state).partition()), sums);
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
-    /// Selects the stored states in which every node is in the same state as in `state`, and
-    /// returns whether there are any. The next calls of `subsumes` and `add` work on this
-    /// selection.
+    /// Selects the stored global states that agree with `state` on the state of every node. Returns
+    /// whether there are any. Later calls of `subsumes` and `add` work on this selection.
     bool select(GlobalState state) {
         group_ = &groups_[key(space_, state, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
@@ -54,8 +53,8 @@ class SubsumptionTable {
         return !group_->empty();
     }
 
-    /// Whether `state` is redundant, because one of the states that `select` chose can do
-    /// everything that `state` can.
+    /// Whether `state` is redundant. It is redundant if one of the stored states that `select`
+    /// chose allows all the behaviour that `state` allows.
     bool subsumes(GlobalState state) {
         return std::any_of(
             permutations_.begin(), permutations_.end(), [&](std::uint32_t permutation) {
@@ -67,9 +66,9 @@ class SubsumptionTable {
             });
     }
 
-    /// Adds a state, and removes the selected states that it makes redundant (see `select`). A
-    /// removed state with an index of at least `level_begin` has not been expanded yet, so its
-    /// entry is cleared to make the search skip it.
+    /// Adds a state. If the new state makes any of the states chosen by `select` redundant, those
+    /// states are removed. The search has not yet expanded the states from index `level_begin` on.
+    /// If one of them is removed, its entry is also cleared, so that the search skips it.
     void add(Entry entry, std::size_t level_begin) {
         Summary own;
         for (const std::uint32_t permutation : permutations_) {
@@ -97,8 +96,8 @@ class SubsumptionTable {
     }
 
  private:
-    // A small digest of a state. Comparing two digests is usually enough to show that one state
-    // does not subsume the other, without reading their messages.
+    // A small digest of a state. Comparing two digests usually shows that one state does not make
+    // the other redundant. The slower comparison of their messages is then unnecessary.
     struct Summary {
         // A Bloom filter of the messages in flight. Each message sets one bit.
         std::bitset<128> messages;
@@ -143,9 +142,10 @@ class SubsumptionTable {
     std::size_t words_ = 0;
     // The summaries of the stored states, grouped by the hash that `key` returns.
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
-    std::vector<Summary>* group_ = nullptr;  // the group that `select` chose
-    // The permutations of the node ids that give the smallest hash for the state passed to
-    // `select`. That smallest hash is the canonical one.
+    // The entry of `groups_` that belongs to the state last passed to `select`.
+    std::vector<Summary>* group_ = nullptr;
+    // `select` hashes its state once for each permutation of the node ids. These are the indices of
+    // the permutations that gave the smallest hash, which serves as the state's canonical hash.
     std::vector<std::uint32_t> permutations_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };

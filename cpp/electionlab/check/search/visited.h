@@ -1,5 +1,5 @@
-// The visited set. It stores the fingerprint of each state and the id of its parent, from which
-// counterexamples are rebuilt.
+// The set of visited states. For each state it stores a fingerprint (a 64-bit hash) and the id of
+// the parent state. The search follows the parent ids to rebuild a counterexample.
 //
 // The set needs 19 to 27 bytes per state. A state takes 12 bytes in a hash table that is 53 to 80
 // percent full, and 4 more bytes for the id of its parent.
@@ -26,8 +26,8 @@ class VisitedShard {
  public:
     VisitedShard() { resize(64); }
 
-    /// Whether the state was visited. It is faster than `find`, because reading the id would cost a
-    /// second cache miss.
+    /// Whether the state with this fingerprint was visited. This method is faster than `find`,
+    /// because `find` also reads the state's id, which costs a second cache miss.
     [[nodiscard]] bool contains(std::uint64_t fingerprint) const {
         return fingerprints_[probe(fingerprint)] != 0;
     }
@@ -94,9 +94,9 @@ class VisitedShard {
         return slot == newest_slot_ ? newest_id_ : ids_[slot];
     }
     [[nodiscard]] std::size_t slot(std::uint64_t fingerprint) const {
-        // Map the fingerprint to a slot by scaling it to the table size, which need not be a power
-        // of two. Scaling uses the high bits, which matters because the low bits already select the
-        // shard.
+        // Map the fingerprint to a slot of the hash table by scaling it to the table size. The size
+        // therefore need not be a power of two. Scaling uses the fingerprint's high bits. The low
+        // bits would be a poor choice, because they already select the shard.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
     // Returns the slot that holds the fingerprint, or the empty slot where it would be inserted. It

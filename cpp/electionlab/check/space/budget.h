@@ -50,9 +50,10 @@ enum class NetworkKind : std::uint8_t {
     duplicating,  ///< a delivered message stays in flight and may arrive again, forever
 };
 
-/// A discrete model of time. A message arrives after a time in the range `delay`. A timer runs on a
-/// clock whose rate is between 1 - `drift` and 1 + `drift`. Lower bounds are rounded down to whole
-/// ticks and upper bounds are rounded up, so that no possible behaviour is left out.
+/// The checker's model of time, in which time advances in ticks of equal length. The delay of a
+/// message lies in the range `delay`. A timer runs on a clock whose rate is between 1 - `drift` and
+/// 1 + `drift`. The checker rounds minimum durations down and maximum durations up to whole ticks,
+/// so that it leaves out no possible behaviour.
 struct Timing {
     Duration tick = ms(10);
     DurationRange delay{ms(10), ms(10)};
@@ -60,12 +61,13 @@ struct Timing {
     /// timer may fire, and does not affect messages. If it is nonzero, the checker treats the
     /// values of the clocks as unknown.
     double drift = 0;
-    std::vector<Duration> step{};  ///< how far each actor's clock and timers advance per tick
-    /// The age up to which the checker keeps track of a timestamp. All older timestamps count as
-    /// equally old (see `Clocks`).
+    /// For each member and service, how far its clock and its timers advance in one tick.
+    std::vector<Duration> step{};
+    /// The maximum age of a timestamp that the checker tracks. The checker treats all older
+    /// timestamps as equally old (see `Clocks`).
     std::optional<Duration> horizon{};
-    /// The simulated time at which every run is cut off. If it is set, the clocks show the time
-    /// since the start of the run.
+    /// The simulated time at which the checker ends every run. If this limit is set, the nodes'
+    /// clocks show the time since the start of the run.
     std::optional<Duration> until{};
 
     static Timing from_value(const Value& value, NodeId actors);
@@ -83,8 +85,9 @@ struct Bounds {
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
-    /// The maximum number of elections in a run. A step counts as an election if a node raises its
-    /// epoch, and either a timer caused the step or the node is a candidate afterwards.
+    /// The maximum number of elections in a run. Two kinds of step count as an election. In the
+    /// first kind, a timer fires and the node raises its epoch. In the second kind, the node raises
+    /// its epoch and is a candidate afterwards.
     std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);

@@ -1,5 +1,6 @@
-// The part of the fault budget that a run has used, packed into 64 bits of the global state. It
-// counts each kind of fault, and records the commands that were given and the current partition.
+// `BudgetUsed` records how much of the fault budget a run has used, in 64 bits of the global state.
+// It counts each kind of fault. It also records the current partition and which client commands
+// have been given.
 #pragma once
 
 #include <bit>
@@ -63,15 +64,17 @@ class BudgetUsed {
         return with(cut, number + 1);
     }
 
-    /// Whether fewer than `limit` elections have happened. Elections are counted in the bit field
-    /// that also records the commands. Each election sets the highest bit that is still clear.
+    /// Whether fewer than `limit` elections have happened. The election count shares the bit field
+    /// `commands` with the flags of the client commands. Each election sets one more bit, starting
+    /// from the top of that field.
     [[nodiscard]] bool allows_election(std::int64_t limit) const { return elections() < limit; }
     [[nodiscard]] BudgetUsed after_election() const {
         const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
         return with(commands, get(commands) | highest >> elections());
     }
 
-    /// Whether this run has used no fault, command or election more often than `other`.
+    /// Whether this run has used at most as much of the budget as `other`. The comparison covers
+    /// each kind of fault, each client command and the number of elections.
     [[nodiscard]] bool is_within(BudgetUsed other) const {
         for (const BitField field :
              {crashes, restarts, reboots, lost_disks, losses, duplicates, pauses, partitions}) {
@@ -116,9 +119,9 @@ class BudgetUsed {
                 return {crashes, unlimited};
         }
     }
-    // Returns the number of elections so far, which is the number of leading ones in the `commands`
-    // field. Once the bound on elections is reached, the result may be too high, because the bits
-    // that follow record commands.
+    // Returns the number of elections so far, which is the number of leading 1 bits in the
+    // `commands` field. The lower bits of that field record client commands. Once the bound on
+    // elections is reached, those bits may be counted too, so the result may then be too high.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }

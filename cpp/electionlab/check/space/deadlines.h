@@ -1,6 +1,6 @@
-// Tracks when messages in flight may arrive and armed timers may fire, if time is modelled. Each
-// message or timer has a minimum and a maximum number of ticks left. A tick decrements both
-// numbers. Time cannot advance while a message or timer has used up its maximum.
+// If time is modelled, this file tracks when each message may arrive and when each timer may fire.
+// Each message or timer has a minimum and a maximum number of ticks left. A tick decrements both
+// numbers. Time cannot advance while the maximum of any message or timer is 0.
 #pragma once
 
 #include <cstddef>
@@ -16,14 +16,15 @@
 
 namespace electionlab::check {
 
-/// Assigns an id to each item, which is a message or timer together with its remaining ticks.
-/// Global states store these ids.
+/// A table that assigns an id to each distinct `Item`. An item is a message in flight or an armed
+/// timer, together with its remaining ticks. Global states store these ids.
 class Deadlines {
  public:
     struct Item {
         bool timer = false;
-        NodeId node = no_node;   ///< the timer's node; unused for a message
-        std::uint32_t what = 0;  ///< a message id or a timer slot
+        NodeId node = no_node;  ///< the timer's node; unused for a message
+        /// The id of the message, or the index of the timer among its node's timers.
+        std::uint32_t what = 0;
         /// The message may arrive, or the timer may fire, after at least `min_ticks` and at most
         /// `max_ticks` more ticks.
         std::int32_t min_ticks = 0;
@@ -31,17 +32,19 @@ class Deadlines {
         std::uint64_t hash = 0;
     };
 
-    /// `timing.step` must have an entry for every actor.
+    /// `timing.step` must hold the length of a tick for the clock of every member and service.
     Deadlines(Rules& rules, Timing timing);
 
     [[nodiscard]] const Item& operator[](std::uint32_t item) const { return items_[item]; }
-    /// Returns the id of an `Item` that holds `message` with its whole network delay still to go.
+    /// Returns the id of the `Item` for a `message` that has just been sent. The item's remaining
+    /// ticks cover the whole network delay.
     std::uint32_t sent(MessageId message);
     /// Returns the id of an `Item` that holds `message` and has the same remaining ticks as `item`.
     std::uint32_t with_message(std::uint32_t item, MessageId message);
     std::uint32_t after_tick(std::uint32_t item);
-    /// Applies a node's timer changes to the global state in `words`, whose messages and timers
-    /// begin at index `first`. If `all` is true, all timers of the node are cancelled beforehand.
+    /// Applies a node's timer changes to the global state that is encoded in `words`. The state's
+    /// messages and timers begin at `words[first]`. If `all` is true, this function first cancels
+    /// all timers of the node.
     void set_timers(const std::vector<TimerChange>& changes, NodeId node, bool all,
                     std::vector<std::uint32_t>& words, std::size_t first);
 

@@ -74,7 +74,8 @@ void Expansion::add_deliveries() {
     for (std::size_t k = 0; k < in_flight_.size(); ++k) {
         const std::uint32_t id = in_flight_[k];
         if (k > 0 && in_flight_[k - 1] == id) {
-            // Skip a copy of the previous message, because delivering it is the same step.
+            // Skip this message because it is identical to the previous one. Delivering either copy
+            // gives the same result.
             continue;
         }
         const NodeId to = space_.rules_.message(id).to;
@@ -104,9 +105,10 @@ void Expansion::add_in_flight_steps() {
     }
 }
 
-// Returns whether `item` (a message in flight or an armed timer) is a message that may arrive now.
-// It has two side effects. For a timer that may fire now, it adds the step that fires the timer. If
-// the deadline of `item` has been reached, it keeps time from advancing.
+// Returns true if `item` is a message that may arrive now. An item is a message in flight or an
+// armed timer. This function has two side effects. If `item` is a timer that may fire now, it adds
+// the step that fires the timer. If the deadline of `item` has been reached, it keeps time from
+// advancing.
 bool Expansion::is_due(std::uint32_t item) {
     const Deadlines::Item& each = (*space_.deadlines_)[item];
     const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
@@ -211,8 +213,9 @@ void Expansion::add_partition_steps() {
     }
 }
 
-// Evaluates the user's predicates on pairs of consecutive states (`between`) for the transitions
-// from `out_[first]` on. Each violated predicate sets a bit in the transition's `broken` mask.
+// Checks the transitions from `out_[first]` on against the user's `between` predicates. Such a
+// predicate compares the states before and after a step. Each violated predicate sets a bit in the
+// transition's `broken` mask.
 void Expansion::check_step_predicates(std::size_t first) {
     const std::vector<BetweenPredicate>& asked = space_.settings_.between;
     const std::size_t bit = space_.invariants_.size() - asked.size();
@@ -337,7 +340,7 @@ std::uint64_t Expansion::fingerprint_after(const Transition& transition,
     return Space::from_sum(lowest);
 }
 
-// --- messages that a step removes or discards (the rules must match successor.cpp) ---
+// --- messages that leave the network or never enter it (must match successor.cpp) ---
 
 void Expansion::drop(const Step& step, const Reaction& reaction) {
     const std::vector<MessageId>& sends = reaction.sends;
@@ -369,13 +372,14 @@ void Expansion::drop(const Step& step, const Reaction& reaction) {
     }
 }
 
-// Drops messages in flight to the node that takes `step`. If the node crashes permanently, all of
-// them are dropped. Otherwise only those are dropped that are stale in the node's new state
-// `after`.
+// Drops messages that are in flight to `step.node`. If that node crashes permanently, all messages
+// to it are dropped. Otherwise a message is dropped only if it is stale, which means that it can
+// have no effect on the node's new state `after`.
 void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken) {
     for (const MessageId id : in_flight_) {
         if (is_taken && id == step.what) {
-            is_taken = false;  // the caller has already dropped the delivered copy
+            // Skip the delivered copy of the message, because the caller has already dropped it.
+            is_taken = false;
         } else if (space_.rules_.message(id).to == step.node &&
                    (crashes_permanently(step) || space_.is_stale(id, step.node, after))) {
             worker_.dropped.push_back(space_.hashes_.message(id));
@@ -383,9 +387,9 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
     }
 }
 
-// Whether sending `reaction.sends[send]` adds a copy of that message to the network. No copy is
-// added if the bound on copies is reached, or if the network is a duplicating one and already holds
-// the message.
+// Whether sending `reaction.sends[send]` adds a copy of that message to the network. The result is
+// false in two cases. Either the limit on identical messages in flight has been reached, or the
+// network is of the kind `duplicating` and already holds the message.
 bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_t send,
                           bool is_taken) {
     const auto& limit = space_.settings_.bounds.copies;

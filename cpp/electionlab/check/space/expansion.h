@@ -10,8 +10,9 @@
 
 namespace electionlab::check {
 
-/// Lists the transitions of one state. Most successors are not built. Their fingerprints are
-/// computed incrementally, by adding and subtracting the hashes of the parts that the step changes.
+/// Lists the transitions of one state, with the fingerprint of each successor state. This class
+/// rarely builds a successor. Instead it computes the successor's fingerprint incrementally, by
+/// adding and subtracting the hashes of the parts that the step changes.
 class Expansion {
  public:
     /// Prepares to expand `state`. A later call of `run` appends the transitions to `out`.
@@ -39,20 +40,21 @@ class Expansion {
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);
     [[nodiscard]] bool are_new(const std::vector<MessageId>& sends) const;
-    // Adds a step that runs no handler, such as the loss of a message. `more` points to the hashes
-    // of a message that the step adds to the network, and `less` to those of a message that it
-    // removes. Either may be null.
+    // Adds a step that runs no handler, such as the loss of a message. If the step adds a message
+    // to the network, `more` points to the hashes of that message. If the step removes a message,
+    // `less` points to the hashes of that message. Either pointer may be null.
     void add(const Step& step, const std::uint64_t* more = nullptr,
              const std::uint64_t* less = nullptr);
-    // Computes the fingerprint of the successor state and appends the transition. A fingerprint
-    // comes from a sum of hashes, and `delta` is how much the node's new state and sent messages
-    // change that sum.
+    // Computes the fingerprint of the successor state, and appends `transition` to the output. A
+    // fingerprint is derived from the sum of the hashes of a state's parts. `delta` is the change
+    // in that sum that the node's new state and its sent messages cause.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
                                                   const std::uint64_t* delta) const;
 
-    // These functions collect the hashes to subtract from the fingerprint. They belong to messages
-    // that the step removes from the network, and to sent messages that are discarded immediately.
+    // These functions collect the hashes of the messages that must not count towards the
+    // successor's fingerprint. The step either removes such a message from the network, or sends it
+    // but discards it immediately.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
     bool adds_copy(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
@@ -76,7 +78,8 @@ class Expansion {
     const bool keeps_delivered_;
     // Whether a successor's fingerprint can be computed without building the successor.
     const bool is_incremental_;
-    // Whether every sent message is put in flight, unless the bound on copies is reached.
+    // Whether every message that a node sends enters the network. The limit on identical messages
+    // in flight still applies when this flag is true.
     bool all_sends_enter_;
     // Whether the settings and this state allow `handle` to use its fast path.
     bool has_fast_path_;

@@ -26,7 +26,8 @@ class Hashes {
     [[nodiscard]] const std::uint64_t* message(MessageId id) const {
         return size() == 1 ? &rules_.message(id).hash : messages_[id].data();
     }
-    /// Computes the hashes of newly interned node states and messages. It is not thread-safe.
+    /// Computes the hashes of the node states and messages that were first seen since the last
+    /// call. This method is not thread-safe.
     void update();
 
  private:

@@ -14,13 +14,15 @@
 
 namespace electionlab::check {
 
-/// Stores each distinct history of leaders once and gives it an id. Id 0 is the empty history, in
-/// which no node has been leader.
+/// A table of leader histories. A history records which node was leader in each epoch. The table
+/// stores each distinct history once and gives it an id. Id 0 is the empty history, in which no
+/// node has been leader.
 class Histories {
  public:
     using Names = std::vector<std::vector<NodeId>>;
 
-    /// Each history gets one hash for each permutation in `names`, which must outlive this object.
+    /// `names` lists the permutations of the node ids, and must outlive this object. Each history
+    /// gets one hash for each permutation.
     explicit Histories(const Names& names);
 
     struct Claim {

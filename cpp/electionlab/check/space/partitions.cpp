@@ -13,7 +13,8 @@ std::vector<Partitions::Groups> splits_in_two(NodeId actors) {
     for (std::uint64_t side = 1; side < (std::uint64_t{1} << (actors - 1)); ++side) {
         Partitions::Groups groups(2);
         for (NodeId node = 1; node <= actors; ++node) {
-            // The last actor is always in the first group, so that each split is listed once.
+            // Always put the highest-numbered node in the first group. Otherwise each split would
+            // be listed twice, with its two groups swapped.
             groups[node < actors ? side >> (node - 1) & 1 : 0].push_back(node);
         }
         all.push_back(std::move(groups));

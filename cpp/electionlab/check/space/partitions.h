@@ -15,8 +15,8 @@ class Partitions {
  public:
     using Groups = std::vector<std::vector<NodeId>>;
 
-    /// Uses the budget's partition family, or every split into two groups if that is empty. Throws
-    /// `InvalidArgument` if there are too many partitions.
+    /// Lists the partitions in `budget.partition_family`. If that list is empty, every split into
+    /// two groups is used instead. Throws `InvalidArgument` if there are too many partitions.
     Partitions(const FaultBudget& budget, NodeId actors);
 
     [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(all_.size()); }

@@ -36,10 +36,11 @@ class Reactions {
 
     struct Known {
         Reaction reaction{};
-        /// How much this reaction changes the sum of hashes behind a state's fingerprint. There is
-        /// one entry for each permutation of the node ids.
+        /// How much the node's new state and its sent messages change the global state's sum of
+        /// hashes. The state's fingerprint is derived from that sum. There is one entry for each
+        /// permutation of the node ids.
         std::vector<std::uint64_t> delta{};
-        /// One bit for each invariant that the reaction violates.
+        /// One bit for each invariant that this handler call violates.
         std::uint64_t broken = 0;
         /// Whether the node's new epoch is higher than the bound on epochs.
         bool exceeds_epoch_bound = false;
@@ -52,17 +53,18 @@ class Reactions {
     struct alignas(32) Entry {
         std::uint64_t key = 0;
         const Known* known = nullptr;  ///< null if this slot of the table is empty
-        /// How much the step changes the sum of hashes behind a state's fingerprint, without
-        /// permuting the node ids. It includes the removal of the delivered message.
+        /// How much the step changes the global state's sum of hashes, from which the fingerprint
+        /// is derived. The value includes the removal of the delivered message. It applies to the
+        /// original node ids, not to a permutation of them.
         std::uint64_t delta = 0;
         std::uint32_t number = 0;
-        /// Whether the search can use its fast path for this reaction. That requires a delivery or
-        /// timer that draws no random number, hits no bound, elects no leader and violates no
-        /// invariant.
+        /// Whether the search can use its fast path for this handler call. The input must be a
+        /// message or a timer. The call must not draw a random number, exceed a bound, elect a
+        /// leader or violate an invariant.
         bool plain = false;
     };
-    /// A hash table of the cached handler results that one thread has looked up. Each thread has
-    /// its own table, so no lock is needed.
+    /// A per-thread hash table that caches the results of handler calls. Each thread has its own
+    /// table, so no lock is needed.
     class Memo {
         friend class Reactions;
         /// Returns the slot that holds `key`, or the empty slot where it would be inserted.

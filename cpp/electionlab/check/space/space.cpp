@@ -12,8 +12,8 @@
 namespace electionlab::check {
 namespace {
 
-// Returns `settings` with a clock rate for every actor. An actor that had none gets a clock that
-// runs at the rate of real time.
+// Returns `settings` with a clock rate for every member and service. A missing rate is filled in so
+// that the clock runs at the speed of real time.
 SpaceSettings complete(SpaceSettings settings, NodeId actors) {
     if (settings.timing) {
         settings.timing->step.resize(actors, settings.timing->tick);
@@ -45,9 +45,9 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// Appends the names of the checked invariants to `names`, in the order of their bits in a violation
-// mask. The invariants of single nodes come first, then "one leader per epoch", then the invariants
-// of global states, and last the predicates on steps (`between`).
+// Appends the names of the checked invariants to `names`. Name i belongs to bit i in a mask of
+// violated invariants. The invariants of single nodes come first, followed by "one leader per
+// epoch" and the invariants of global states. The predicates on steps (`between`) come last.
 Reactions::Checks Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                          std::vector<std::string>& names) {
     Reactions::Checks checks;
@@ -187,9 +187,10 @@ bool Space::gains_nothing(GlobalState state, const Transition& transition) const
     return r.after == r.before && std::all_of(r.sends.begin(), r.sends.end(), is_redundant);
 }
 
-// Sorts the messages and timers from `state[begin]` on, so that equal states have equal words. They
-// are sorted by the hash of their content, because their ids depend on thread timing. With FIFO
-// links, messages are sorted by link instead, and stay in the order of sending within a link.
+// Sorts the messages and timers that start at `state[begin]`, so that equal states have the same
+// encoding. The sort key is the hash of the content, because ids depend on thread timing. With FIFO
+// links, the sort key is the link instead, so the messages of one link stay in the order of
+// sending.
 void Space::sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const {
     const auto first = state.begin() + static_cast<std::ptrdiff_t>(begin);
     if (settings_.network != NetworkKind::fifo) {
@@ -316,10 +317,10 @@ std::uint64_t Space::broken(GlobalState state) const {
     return broken;
 }
 
-// Verifies that the messages that the protocol declares stale can really be ignored. For every
-// change of a node's state seen so far, a message that is stale in the old state must have no
-// effect in that state, and must still be stale in the new state. By induction, a stale message
-// then never has an effect.
+// Verifies that it is safe to ignore the messages that the protocol declares stale. The check
+// covers every change of a node's state that the search has seen. If a message is stale in the old
+// state, it must have no effect in that state. It must also still be stale in the new state. By
+// induction, a stale message then never has an effect.
 std::string Space::wrongly_stale() {
     for (std::uint32_t i = 0; i < reactions_.size(); ++i) {
         const LocalId before = reactions_[i].before;

@@ -1,12 +1,14 @@
 // The state space: the global states of a cluster and the transitions between them.
 //
-// A global state is an array of 32-bit words. It holds the id of each actor's state, the id of the
-// history of leaders, the used fault budget, and the messages in flight. Its fingerprint comes from
-// the sum of the hashes of these parts, so a step can update it incrementally. With symmetry
-// reduction, the smallest sum over all permutations of the node ids is used.
+// A global state is an array of 32-bit words. It starts with one id for the state of each member
+// and service. Next come the id of the history of leaders, the used fault budget, and the messages
+// in flight. The state's fingerprint is derived from the sum of the hashes of these parts, so a
+// step can update the fingerprint incrementally. With symmetry reduction, the checker uses the
+// smallest sum over all permutations of the node ids.
 //
-// If a protocol makes a random draw when it starts, its nodes are not yet started in the initial
-// state. The first steps then start them in the order of their ids, and branch on each draw.
+// Some protocols draw a random number when a node starts. Their initial state holds nodes that have
+// not started yet. The first steps of a run then start the nodes in the order of their ids, and the
+// search tries each outcome of each draw.
 //
 // expansion.cpp lists the enabled steps of a state, and successor.cpp builds the state after a
 // step.
@@ -57,16 +59,17 @@ struct SpaceSettings {
     /// The model of time. If it is absent, events may happen in any order.
     std::optional<Timing> timing{};
     bool symmetry = false;
-    /// Removes messages that can no longer have an effect. This gives fewer global states, but the
-    /// same reachable node states.
+    /// Whether to remove messages that can no longer have an effect. The search then visits fewer
+    /// global states, but it still reaches the same states of individual nodes.
     bool drop_stale = false;
     /// Whether to check that each epoch has at most one leader. States then also record which node
     /// led each epoch.
     bool per_epoch = false;
     /// Whether to check that at most one node acts as leader at any time.
     bool at_a_time = false;
-    /// Bit masks that select which of the protocol's conditions are checked. Node invariants
-    /// concern a single node, and properties concern the whole cluster.
+    /// These two bit masks select which of the protocol's own safety conditions are checked.
+    /// `node_invariants` selects conditions on a single node, and `properties` selects conditions
+    /// on the whole cluster.
     std::uint64_t node_invariants = 0;
     std::uint64_t properties = 0;
     std::vector<Predicate> always{};
@@ -110,8 +113,8 @@ class Space {
         /// Whether to build every successor state and compute its fingerprint from scratch. Tests
         /// set this flag to verify the incremental fingerprints.
         bool disables_fast_paths = false;
-        /// If not null, this list receives the handler steps and clock ticks that were not explored
-        /// because they exceed a bound.
+        /// If this pointer is not null, the list receives the steps that were skipped because they
+        /// exceed a bound. Only clock ticks and steps that a node handles are listed.
         std::vector<Step>* cut_steps = nullptr;
 
      private:
@@ -125,19 +128,20 @@ class Space {
         std::vector<const LocalInfo*> locals;  // the nodes of the state being expanded
     };
 
-    /// Returns the initial state. All actors have started in it, unless starting involves a random
-    /// draw.
+    /// Returns the initial state. Normally all members and services have already started in that
+    /// state. If starting involves a random draw, none of them has started.
     [[nodiscard]] std::vector<std::uint32_t> initial(Worker& worker);
     [[nodiscard]] std::uint64_t fingerprint(GlobalState state, Worker& worker) const;
     /// Appends all enabled transitions of `state` to `out`, in a fixed order.
     void expand(GlobalState state, Worker& worker, std::vector<Transition>& out);
     /// Builds the state that `transition` leads to, and appends its 32-bit words to `out`.
     void build(GlobalState state, const Transition& transition, std::vector<std::uint32_t>& out);
-    /// Whether every message in flight in `fewer` is also in flight in `more`, at least as many
-    /// times. It requires an unordered network without timing.
+    /// Whether the state `more` has every message in flight that the state `fewer` has, with at
+    /// least as many copies. The network must be unordered, and time must not be modelled.
     [[nodiscard]] bool has_messages_of(GlobalState more, GlobalState fewer) const;
-    /// Whether the step is certain to lead to nothing new, because it changes no node and no link
-    /// and adds no new message to the network. It requires an unordered network without timing.
+    /// Whether the search can skip `transition` because it leads to nothing new. That is the case
+    /// if the step changes no node, changes no link and adds no new message to the network. The
+    /// network must be unordered, and time must not be modelled.
     [[nodiscard]] bool gains_nothing(GlobalState state, const Transition& transition) const;
     /// Returns the lowest nonzero epoch in any node or message, or 0 if there is none.
     [[nodiscard]] Epoch least_epoch(GlobalState state) const;
@@ -151,9 +155,10 @@ class Space {
     [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.
     [[nodiscard]] std::uint64_t broken(GlobalState state) const;
-    /// Returns one bit for each invariant that `state` violates, given that its predecessor
-    /// `before` has been checked. If no node has changed and there are no user predicates, nothing
-    /// new can be violated, so the result is 0 without a check.
+    /// Returns one bit for each invariant that `state` violates. The caller must already have
+    /// checked the previous state, `before`. The check is skipped if no node has changed and the
+    /// user gave no `always` predicates. The result is then 0, because no new violation is
+    /// possible.
     [[nodiscard]] std::uint64_t broken_since(GlobalState before, GlobalState state) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, state.begin());
@@ -179,8 +184,9 @@ class Space {
     [[nodiscard]] const LocalInfo& node(GlobalState state, NodeId node) const {
         return rules_.local(state[node - 1]);
     }
-    /// Verifies that the messages that the protocol's `is_stale` declares stale have no effect in
-    /// any node state seen so far. Returns a description of the first error, or an empty string.
+    /// Verifies the protocol's `is_stale` function against all node states seen so far. A message
+    /// that it declares stale must have no effect. Returns a description of the first error, or an
+    /// empty string if there is none.
     [[nodiscard]] std::string wrongly_stale();
     [[nodiscard]] const Partitions& partitions() const { return partitions_; }
     /// Formats the current partition as "1 2 | 3". It is empty if no link is cut.
@@ -227,13 +233,13 @@ class Space {
         const LocalInfo& local = rules_.local(id);
         return local.started && !local.up;
     }
-    /// Whether `message` is put in flight when `node` sends it and moves to the state `after`. The
-    /// message is discarded instead if it is stale, its link is cut, or its receiver is permanently
-    /// down.
+    /// Whether `message` enters the network. `node` is the sender, and `after` is the sender's
+    /// state after sending. The message is discarded if its link is cut, if its receiver is
+    /// permanently down, or if `drop_stale` is set and the message can no longer have an effect.
     [[nodiscard]] bool enters_network(MessageId message, NodeId node, LocalId after,
                                       GlobalState state, BudgetUsed used) const;
-    /// Whether `item` (a message or timer) is a message to `node` that can never have an effect
-    /// once that node is in the state `local`.
+    /// Whether `item` is a stale message to `node`, given that the node is in the state `local`. A
+    /// stale message can never have an effect again. The result is false if `item` is a timer.
     [[nodiscard]] bool is_stale(std::uint32_t item, NodeId node, LocalId local) const {
         return is_message(item) && rules_.message(message_of(item)).to == node &&
                rules_.is_stale(local, message_of(item));
@@ -264,8 +270,8 @@ class Space {
     bool starts_by_step_ = false;
     std::atomic<bool> hit_time_bound_{false};
     std::vector<std::string> invariants_;
-    // The position of the bit for "one leader per epoch" in a mask of violated invariants. It comes
-    // right after the bits of the node invariants.
+    // The position of the bit for "one leader per epoch" in a mask of violated invariants. This bit
+    // comes right after the bits for the invariants of single nodes.
     std::size_t per_epoch_bit_ = 0;
     Partitions partitions_;
     Hashes hashes_;

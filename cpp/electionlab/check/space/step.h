@@ -40,9 +40,11 @@ constexpr std::string_view enum_name(StepKind kind) {
 
 struct Step {
     StepKind kind = StepKind::deliver;
-    NodeId node = no_node;   ///< the node that the step affects
-    std::uint32_t what = 0;  ///< id of the message, timer slot, partition or command
-    /// The outcome of the step's random draw plus 1, or 0 if the step draws no random number.
+    NodeId node = no_node;  ///< the node that the step affects
+    /// Identifies the message, timer, partition or command of this step, depending on `kind`.
+    std::uint32_t what = 0;
+    /// Which random outcome the step takes, counted from 1. The value is 0 if the step draws no
+    /// random number.
     std::uint32_t draw = 0;
 
     friend bool operator==(const Step&, const Step&) = default;

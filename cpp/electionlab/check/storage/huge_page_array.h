@@ -1,5 +1,5 @@
-// Arrays for random access. Large ones are allocated in huge pages where the system offers them,
-// which avoids most TLB misses.
+// Allocates arrays that are accessed in random order. A large array uses huge pages if the system
+// offers them, because huge pages avoid most TLB misses.
 #pragma once
 
 #include <cstddef>

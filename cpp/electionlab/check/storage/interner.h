@@ -10,8 +10,8 @@
 
 namespace electionlab::check {
 
-/// Only one thread at a time may call `find` or `add`. Any thread may read a value whose number it
-/// knows.
+/// A table that stores each distinct value once and gives it a number. Only one thread at a time
+/// may call `find` or `add`. Any thread may read a stored value if it knows the value's number.
 template <class T>
 class Interner {
  public:

@@ -14,8 +14,8 @@
 
 namespace electionlab::check {
 
-/// Only one thread at a time may call `add`. Any thread may read an entry whose index `add` has
-/// returned.
+/// An append-only array whose entries never move in memory. Only one thread at a time may call
+/// `add`. Once `add` has returned an index, any thread may read the entry at that index.
 template <class T>
 class StableArray {
  public:

@@ -52,8 +52,8 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
         t.ns = std::max<std::int64_t>(0, t.ns);
         const bool ages = t.ns > 0 && !is_never(t);
         if (!ages && i < owners.size()) {
-            // Reset the owner (the node whose clock the timestamp came from), because it is
-            // irrelevant for a timestamp that no longer ages.
+            // This timestamp no longer ages, so it does not matter which node's clock produced it.
+            // Reset that node (the timestamp's owner) to the default.
             owners[i] = otherwise;
         }
         any_ages = any_ages || ages;
@@ -64,8 +64,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
 // --- detecting handlers that depend on the clock's value ---
 
 void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
-    // If clocks are not modelled or their rates are unknown, a handler's result must not depend on
-    // the clock at all. Test this by rerunning the handler at a much later time.
+    // A handler's result must not depend on the clock if the checker does not know the clock's
+    // value. That is the case if clocks are not modelled or their rates are unknown. Test for such
+    // a dependence by rerunning the handler at a much later time.
     const bool known =
         instance_.clocks && (instance_.clocks->exact || instance_.clocks->since_start);
     if (invocation.is_handled() && !reads_clock_ && !known) {
@@ -77,10 +78,11 @@ void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
     }
 }
 
-// Tests that the handler depends only on the age of its timestamps, and sets `reads_clock_`
-// otherwise. It reruns the handler with all clocks and timestamps shifted forward, and then with
-// the timestamps that were clamped to 0 moved further into the past. It also records which node's
-// clock each timestamp belongs to.
+// Tests whether the handler's result depends only on the age of its timestamps. If the result
+// depends on more, this function sets `reads_clock_`. The first test reruns the handler with all
+// clocks and timestamps moved forward. The second test concerns the timestamps that are stored as 0
+// because they are too old to track. It reruns the handler with those timestamps moved further into
+// the past. This function also records which node's clock produced each timestamp.
 void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) {
     if (rates_differ_) {
         // Assume at first that each timestamp comes from this node's own clock. The reruns below
@@ -106,8 +108,9 @@ void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) 
 // Returns the nanoseconds that are added to the clock of `node` when a handler is rerun at a later
 // time.
 std::int64_t ClockModel::shift_of(NodeId node, std::int64_t by) const {
-    // If the clock rates differ, each node gets its own shift, so that the shift of a timestamp
-    // shows which clock it came from. No shift equals the difference of two other shifts.
+    // If the clock rates differ, move each node's clock by a different amount. The amount by which
+    // a timestamp moves then shows which clock produced it. The formula ensures that no amount
+    // equals the difference of two other amounts.
     return rates_differ_ ? by + by / 10'000 * node * node : by;
 }
 
@@ -127,9 +130,10 @@ Outcome ClockModel::run_shifted(Invocation invocation, std::int64_t by) {
     return handlers_.run(invocation, Duration{shift_of(node.node, by)});
 }
 
-// Whether the rerun with shifted clocks (`again`) equals the first run, except that each timestamp
-// has moved as far as some node's clock. A timestamp that was clamped to 0 or means "never" may
-// also stay unchanged.
+// Compares a handler's first outcome with the outcome `again` of a rerun in which the clocks were
+// moved forward. Returns true if only the timestamps differ, and each timestamp has moved as far as
+// some node's clock. A timestamp may also stay unchanged if it means "never" or is too old to track
+// (stored as 0).
 bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t by) const {
     bool same = first.sends.size() == again.sends.size() &&
                 have_shifted(instance_.instants(first.after), instance_.instants(again.after),
@@ -143,8 +147,9 @@ bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t 
     return same && handlers_.same(first, again);
 }
 
-// Whether each timestamp in `again` differs from the one in `first` by the shift of some node's
-// clock. Records that node in `owners`, and undoes the shift in `again`.
+// Whether each timestamp has moved from `first` to `again` exactly as far as some node's clock was
+// moved. This function records that node in `owners`, and resets the timestamp in `again` to its
+// value in `first`.
 bool ClockModel::have_shifted(const Instants& first, const Instants& again,
                               std::vector<NodeId>& owners, std::int64_t by) const {
     bool same = first.size() == again.size();
@@ -162,9 +167,10 @@ bool ClockModel::have_shifted(const Instants& first, const Instants& again,
     return same;
 }
 
-// Reruns the handler after moving each timestamp that was clamped to 0 further into the past, each
-// by a different amount. `way` selects the amounts: 0 is a few nanoseconds, 1 is large and
-// increasing, and 2 is large and decreasing.
+// Reruns the handler with older timestamps. A timestamp that is too old to track is stored as 0,
+// and this function moves each such timestamp into the past by a different amount. If `way` is 0,
+// the amounts are a few nanoseconds. If it is 1, they are large and grow from one timestamp to the
+// next. If it is 2, they are large and shrink.
 Outcome ClockModel::run_older(Invocation invocation, int way, std::int64_t oldest) {
     std::int64_t i = 0;
     const auto back = [&](const Instants& instants) {

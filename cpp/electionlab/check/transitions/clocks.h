@@ -25,21 +25,22 @@ class ClockModel {
     void age(InFlightMessage& message) const {
         age(instance_.instants(message), message.owners, message.from);
     }
-    /// Sets every timestamp that is older than the maximum tracked age (the horizon, see `Clocks`)
-    /// to 0, so that equivalent states compare equal. Returns whether a tick would still change the
-    /// state.
+    /// Replaces each timestamp that is too old to track by 0, so that equivalent states compare
+    /// equal. The maximum tracked age is called the horizon (see `Clocks`). Returns whether a clock
+    /// tick would still change the state.
     bool clamp(LocalState& node) const;
     bool clamp(InFlightMessage& message) const;
 
-    /// Reruns the handler at other clock values, and sets `reads_clock` if the result differs from
-    /// the first outcome, `first`. If clock rates differ, it also records which node's clock each
-    /// timestamp in `first` belongs to.
+    /// Tests whether a handler depends on the value of the clock. It reruns the handler at other
+    /// clock values and compares each result with the original outcome, `first`. If they differ,
+    /// `reads_clock` becomes true. If the clocks run at different rates, this function also records
+    /// which node's clock produced each timestamp in `first`.
     void check_handler(const Invocation& invocation, Outcome& first);
     /// Whether any handler has behaved differently at another clock value.
     [[nodiscard]] bool reads_clock() const { return reads_clock_; }
 
-    /// Returns the node whose clock the i-th timestamp belongs to, or `otherwise` if none is
-    /// recorded.
+    /// Returns the node whose clock produced timestamp number `i`. Returns `otherwise` if `owners`
+    /// has no entry for that timestamp.
     static NodeId owner(const std::vector<NodeId>& owners, std::size_t i, NodeId otherwise) {
         return i < owners.size() ? owners[i] : otherwise;
     }

@@ -27,9 +27,9 @@ class Epochs {
     void raise(Thing& thing, Epoch by) const {
         instance_.raise_epochs(thing, by);
     }
-    /// Reruns the handler with all nonzero epochs increased, and returns whether it behaves the
-    /// same. Throws if the handler behaves differently although no epoch is 0, because the fields
-    /// that the protocol declares as epochs then do not behave like epochs.
+    /// Reruns the handler with all nonzero epochs increased by the same amount, and returns whether
+    /// the handler behaves the same. A difference is legitimate only if some epoch is 0. Otherwise
+    /// this method throws, because the protocol's declared epoch fields do not behave like epochs.
     [[nodiscard]] bool shifts(const Invocation& invocation, const Outcome& first);
 
  private:

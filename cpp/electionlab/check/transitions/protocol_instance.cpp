@@ -21,9 +21,10 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
     return actors;
 }
 
-// Returns the horizon, which is the maximum age of a timestamp that the checker tracks, and also
-// the constant value that all clocks show. By default it is derived from the longest duration in
-// the options, because that duration limits how old a timestamp can be and still matter.
+// Returns the horizon, which is the maximum age of a timestamp that the checker tracks. The horizon
+// is also the constant value that all clocks show. By default it is twice the longest duration in
+// the protocol's options plus the longest message delay, because the options limit how long a
+// timestamp can matter.
 Duration horizon_of(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {

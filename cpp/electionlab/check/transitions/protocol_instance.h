@@ -19,8 +19,9 @@ namespace electionlab::check {
 /// The complete state of one node between two inputs.
 struct LocalState {
     NodeId node = no_node;
-    Box cell{};               ///< the protocol's state, in the layout of `NodeType`
-    std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
+    Box cell{};  ///< the protocol's state, in the layout of `NodeType`
+    /// One bit for each of the node's timers. The bit is set if the timer is armed.
+    std::uint64_t armed = 0;
     bool up = false;
     bool paused = false;
     bool started = false;
@@ -63,8 +64,9 @@ class ProtocolInstance {
     const NodeId actors;
     const NodeId initial_leader;
     const std::optional<Clocks> clocks;
-    /// The constant value that every clock shows, because the checker ages the timestamps
-    /// instead of advancing the clocks. It is unused if `Clocks::since_start` is set.
+    /// The constant value that every clock shows. To let time pass, the checker moves the stored
+    /// timestamps back instead of advancing the clocks. This value is unused if
+    /// `Clocks::since_start` is set.
     const Duration clock_value;
     const TimerLayout timers;
 
@@ -80,16 +82,17 @@ class ProtocolInstance {
     [[nodiscard]] void* memory(const LocalState& n) const { return type().memory(cell(n)); }
     [[nodiscard]] void* published(const LocalState& n) const { return type().published(cell(n)); }
     [[nodiscard]] void* stable(const LocalState& n) const { return type().stable(cell(n)); }
-    /// Return pointers to all timestamps in a node state or message, always in the same order.
+    /// These functions return pointers to all timestamps in a node state or message. The order of
+    /// the timestamps is always the same.
     [[nodiscard]] std::vector<Instant*> instants(const LocalState& node) const;
     [[nodiscard]] std::vector<Instant*> instants(const InFlightMessage& message) const;
-    /// Return the values of all fields that the protocol declares as epochs.
+    /// These functions return the values of all fields that the protocol declares as epochs.
     [[nodiscard]] std::vector<Epoch> epochs(const LocalState& node) const;
     [[nodiscard]] std::vector<Epoch> epochs(const InFlightMessage& message) const;
     void raise_epochs(LocalState& node, Epoch by) const;
     void raise_epochs(InFlightMessage& message, Epoch by) const;
 
-    /// Return a hash of all fields that `operator==` compares.
+    /// These functions return a hash of all fields that `operator==` compares.
     [[nodiscard]] std::uint64_t hash(const LocalState& node) const;
     [[nodiscard]] std::uint64_t hash(const InFlightMessage& message) const;
 

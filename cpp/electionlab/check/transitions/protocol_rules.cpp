@@ -215,9 +215,10 @@ class ProtocolRules final : public Rules {
     }
 
  private:
-    // Returns one bit for each cluster-wide property that the node states `locals` violate. To
-    // avoid allocating memory, it uses arrays on the stack that hold up to `capacity` nodes. The
-    // nodes' views are copied because they are small, but their states are passed as pointers.
+    // Checks the node states `locals` against the protocol's cluster-wide properties, and returns
+    // one bit for each violated property. To avoid heap allocation, it uses stack arrays for up to
+    // `capacity` nodes. It copies each node's `View` (role, leader and epoch) because a `View` is
+    // small, but it passes the full states as pointers.
     template <std::size_t capacity>
     std::uint64_t broken_properties_up_to(std::span<const LocalId> locals) const {
         std::array<const void*, capacity> states;
@@ -261,8 +262,8 @@ class ProtocolRules final : public Rules {
         return in_flight_.add(hash, message);
     }
 
-    // Applies `change` to a copy of an interned node state or message, and returns the id of the
-    // result. The answer is cached in `known`.
+    // Applies `change` to a copy of the node state or message `things[id]`, and returns the id of
+    // the changed copy. The map `known` caches the result for each `id`.
     template <class Thing, class Change>
     std::uint32_t changed(const Interner<Thing>& things,
                           std::unordered_map<std::uint32_t, std::uint32_t>& known, std::uint32_t id,

@@ -1,10 +1,10 @@
 // The checker's interface to a protocol. It identifies node states and messages by ids, and tells
 // how a node reacts to an input.
 //
-// A small cluster has few distinct node states and messages, but very many combinations of them. So
-// each node state and each message is interned, a global state is an array of ids, and a handler
-// runs only once for each pair of node state and input. The searches see only ids, so they are
-// compiled once for all protocols.
+// A small cluster has few distinct node states and messages, but very many combinations of them.
+// The checker therefore stores each node state and each message once and gives it an id. A global
+// state is an array of such ids, and a handler runs only once for each pair of node state and
+// input. The search algorithms see only ids, so they are compiled once for all protocols.
 #pragma once
 
 #include <cstdint>
@@ -42,8 +42,8 @@ enum class InputKind : std::uint8_t {
     command,
 };
 
-/// An input to a node. Depending on `kind`, `what` is a message id, a timer slot or a command
-/// index.
+/// An input to a node. Depending on `kind`, `what` is the id of a message, the index of a timer or
+/// the index of a client command.
 struct Input {
     InputKind kind = InputKind::start;
     std::uint32_t what = 0;
@@ -51,7 +51,8 @@ struct Input {
     std::uint32_t choice = 0;
 };
 
-/// The facts about a node state that the searches need, packed into one cache line.
+/// The search algorithms read these facts about a node's state. They are packed into one cache
+/// line.
 struct alignas(64) LocalInfo {
     NodeId node = no_node;
     /// The node's role, leader and epoch. The role also shows whether the node is down or paused.
@@ -64,9 +65,10 @@ struct alignas(64) LocalInfo {
     bool ages = false;
     /// The number of ticks since the start. It stays 0 unless `Clocks::since_start` is set.
     std::uint32_t ticks = 0;
-    Epoch least_epoch = 0;    ///< the lowest nonzero epoch in the state, or 0
-    std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
-    std::uint64_t hash = 0;   ///< hash of the whole state, including the node's id
+    Epoch least_epoch = 0;  ///< the lowest nonzero epoch in the state, or 0
+    /// One bit for each of the node's timers. The bit is set if the timer is armed.
+    std::uint64_t armed = 0;
+    std::uint64_t hash = 0;  ///< hash of the whole state, including the node's id
 };
 
 struct MessageInfo {
@@ -88,17 +90,18 @@ struct GivenCommand {
 
 /// How the checker models the nodes' clocks.
 ///
-/// To keep the state space finite, a clock always shows the same value, called the horizon. Instead
-/// of advancing the clocks, a tick moves all timestamps in node states and messages back. A
-/// timestamp that reaches 0 stays there.
+/// To keep the state space finite, a clock always shows the same value, called the horizon. A tick
+/// does not advance the clocks. Instead it decreases all timestamps in node states and messages,
+/// which makes them older. A timestamp that reaches 0 stays at 0.
 ///
-/// This is sound if handlers use only the difference between a timestamp and their clock, and only
-/// up to the horizon. To verify that, the checker reruns each handler with all clocks and
-/// timestamps shifted forward, and again with the timestamps at 0 moved further back. If the result
-/// differs, `Rules::reads_clock` becomes true.
+/// This model is sound if a handler uses only the age of a timestamp, and treats all ages beyond
+/// the horizon alike. The checker verifies both conditions by rerunning each handler. The first
+/// rerun moves all clocks and timestamps forward. The second rerun moves the timestamps that are 0
+/// further into the past. If a result differs, `Rules::reads_clock` becomes true.
 struct Clocks {
-    std::vector<Duration> step{};  ///< how far each actor's clock advances per tick
-    Duration longest_delay{};      ///< longest message delay, measured on the fastest clock
+    /// For each member and service, how far its clock advances in one tick.
+    std::vector<Duration> step{};
+    Duration longest_delay{};  ///< longest message delay, measured on the fastest clock
     /// The constant value that all clocks show, which is also the maximum age of a timestamp. By
     /// default it is derived from the protocol's options.
     std::optional<Duration> horizon{};
@@ -109,8 +112,8 @@ struct Clocks {
     bool exact = true;
 };
 
-/// The settings that the transition rules depend on, besides the protocol's options and the
-/// cluster's size.
+/// The settings from which the checker builds its transition rules. The protocol's options and the
+/// cluster's size are passed separately.
 struct RulesRequest {
     NodeId initial_leader = no_node;
     std::vector<GivenCommand> commands{};
@@ -139,7 +142,7 @@ struct Reaction {
     LocalId after = 0;
     std::vector<MessageId> sends{};
     std::vector<TimerChange> timers{};
-    /// One bit for each node invariant that this reaction violates.
+    /// One bit for each single-node invariant that this handler call violates.
     std::uint64_t broken = 0;
     /// Whether the node becomes leader, or stays leader with a new epoch.
     bool claims = false;
@@ -167,39 +170,42 @@ class Rules {
     virtual LocalId initial(NodeId node) = 0;
     /// Runs the handler for `input` on the node state `local`.
     virtual Reaction react(LocalId local, Input input) = 0;
-    /// Return the id of a node state or message after one tick has aged its timestamps.
+    /// These functions return the id that a node state or message has after one clock tick. The
+    /// tick makes its timestamps older.
     virtual LocalId aged(LocalId local) = 0;
     virtual MessageId aged_message(MessageId message) = 0;
-    /// Return the id of a node state or message with `by` added to all its nonzero epochs.
+    /// These functions add `by` to all nonzero epochs in a node state or message, and return the id
+    /// of the result.
     virtual LocalId raised(LocalId local, Epoch by) = 0;
     virtual MessageId raised_message(MessageId message, Epoch by) = 0;
     /// Whether the protocol declares which of its fields are epochs.
     [[nodiscard]] virtual bool has_epochs() const = 0;
-    /// Returns one bit for each of the protocol's cluster-wide properties that is violated.
-    /// `locals` holds the states of all actors.
+    /// Returns one bit for each cluster-wide property of the protocol that is violated. `locals`
+    /// holds the states of all members and services.
     virtual std::uint64_t broken_properties(std::span<const LocalId> locals) = 0;
     /// Whether the protocol declares the message stale. A stale message can never again change the
     /// receiver's state or make the receiver send anything, so the search may drop it (see
     /// `SpaceSettings::drop_stale`).
     [[nodiscard]] virtual bool is_stale(LocalId receiver, MessageId message) const = 0;
     [[nodiscard]] virtual bool knows_stale() const = 0;
-    /// Whether the nodes differ only in their ids, which allows symmetry reduction. The initial
-    /// leader and the nodes that commands mention are never permuted (`SpaceSettings::pinned`).
+    /// Whether the nodes are interchangeable apart from their ids, so that symmetry reduction may
+    /// permute the ids. The reduction never permutes the initial leader or a node that a client
+    /// command mentions (see `SpaceSettings::pinned`).
     [[nodiscard]] virtual bool symmetric() const = 0;
-    /// Return the hash that a node state or message would have after renaming the nodes. Node i is
-    /// renamed to `names[i - 1]`.
+    /// These functions return the hash that a node state or message would have after renaming the
+    /// nodes. Node i is renamed to `names[i - 1]`.
     virtual std::uint64_t permuted_local_hash(LocalId local, std::span<const NodeId> names) = 0;
     virtual std::uint64_t permuted_message_hash(MessageId message,
                                                 std::span<const NodeId> names) = 0;
-    /// Convert a node state or message to a dictionary for display. Timestamps are shown relative
-    /// to the current time, except that timestamps in messages stay absolute if
-    /// `Clocks::since_start` is set.
+    /// These functions convert a node state or message to a dictionary for display. Timestamps are
+    /// shown relative to the current time. If `Clocks::since_start` is set, the timestamps in
+    /// messages are shown as absolute times instead.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
-    /// Converts a message to a dictionary for replay in a simulation. Its timestamps get the values
-    /// that they would have after `ticks` ticks in a cluster whose clocks start at `clock_value()`.
-    /// The key "long_ago" is set if a timestamp was too old to be tracked, in which case its true
-    /// value may be earlier.
+    /// Converts a message to a dictionary, so that a simulation can replay it. The timestamps are
+    /// converted for a cluster whose clocks started at `clock_value()` and have run for `ticks`
+    /// ticks. If a timestamp was too old for the checker to track, its true value may be earlier,
+    /// and the dictionary gets the key "long_ago".
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
     [[nodiscard]] virtual Duration clock_value() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;
