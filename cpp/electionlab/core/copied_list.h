@@ -1,5 +1,6 @@
-// A vector whose copy assignment is fast if the source is empty or has the same size. This speed
-// matters because each trial of an experiment begins by copying a saved simulation.
+// A vector whose copy assignment is fast if the source is empty or has the same size as the target.
+// The speed matters because an experiment copies a saved simulation at the start of each of its
+// many runs.
 #pragma once
 
 #include <algorithm>

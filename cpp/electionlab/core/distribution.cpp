@@ -44,13 +44,12 @@ double positive_shape(Reader& in, std::string_view key) {
 
 struct Distribution::Table {
     std::vector<Duration> quantiles;
-    // For each quantile, the percentage of draws below it. Only the kind `percentiles` uses this
-    // list and the two that follow.
-    // quantile.
+    // For each quantile, the percentage of the distribution that lies below it. Only distributions
+    // of the kind `percentiles` use `percents`, `scores` and `logs`.
     std::vector<double> percents{};
-    // The z-score of each percentage, which is its quantile in the standard normal distribution.
+    // For each entry of `percents`, the matching z-score of the standard normal distribution.
     std::vector<double> scores{};
-    // The natural logarithm of each quantile's time in nanoseconds.
+    // For each entry of `quantiles`, the natural logarithm of its value in nanoseconds.
     std::vector<double> logs{};
 
     bool operator==(const Table&) const = default;

@@ -14,8 +14,8 @@
 
 namespace electionlab {
 
-/// A random duration, such as a link's one-way delay, the time of a disk write or the gap between
-/// faults.
+/// A probability distribution of durations, such as a link's one-way delay, the time of a disk
+/// write or the gap between faults.
 ///
 /// Every kind of distribution uses exactly one random 64-bit word per draw, so changing one
 /// distribution never affects other draws. Results are whole nanoseconds from 0 to
@@ -29,14 +29,15 @@ class Distribution {
         normal,       ///< a normal distribution, with values below `min` raised to `min`
         /// `min` plus a log-normal value with the given median and sigma.
         lognormal,
-        /// `min` plus a heavy-tailed value, scale * (U^(-1/shape) - 1), where U is uniform in (0,
-        /// 1).
+        /// `min` plus a heavy-tailed Pareto value.
+        /// That value is scale * (U^(-1/shape) - 1), where U is uniform between 0 and 1.
         pareto,
         /// `min` plus a value from one of two exponential distributions. The second one models the
         /// tail.
         hyperexponential,
-        empirical,    ///< interpolates linearly between equally spaced quantiles
-        percentiles,  ///< piecewise log-normal through the given percentiles
+        empirical,  ///< Interpolates linearly between equally spaced quantiles.
+        /// Passes through the given percentiles, and is log-normal between each two of them.
+        percentiles,
     };
 
     constexpr Distribution() = default;
@@ -62,7 +63,7 @@ class Distribution {
         }
     }
     /// Draws a duration, using the random number at position `index` of the stream. A constant
-    /// distribution does not compute that number.
+    /// distribution needs no random number, so it skips computing one.
     [[nodiscard]] EL_HOT Duration draw(RandomStream stream, std::uint64_t index) const {
         return kind_ == Kind::constant ? min_ : draw(stream.word(index));
     }
@@ -74,8 +75,8 @@ class Distribution {
     [[nodiscard]] Duration highest() const;
 
     /// Returns a dictionary such as {"kind": "uniform", "min_ms": 5.0, "max_ms": 10.0}.
-    /// `from_value` parses this form, and also a number (constant) or a pair [min, max] (uniform)
-    /// in milliseconds.
+    /// `from_value` parses this form. It also accepts a number of milliseconds for a constant
+    /// distribution, and a pair [min, max] for a uniform one.
     [[nodiscard]] Value to_value() const;
     static Distribution from_value(const Value& value, std::string_view name);
 

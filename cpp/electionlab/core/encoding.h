@@ -1,5 +1,5 @@
-// Encodes fields as sequences of integers for the trace, and decodes them with the help of their
-// `FieldInfo`.
+// Encodes the fields of messages as sequences of integers, which the trace stores. Decoding uses
+// each field's description, a `FieldInfo`.
 #pragma once
 
 #include <bit>
@@ -28,7 +28,8 @@ enum class FieldType : std::uint8_t {
     any,       ///< a `Value` of any type, used for the messages of Python protocols
 };
 
-/// The name of a field type as the catalogue shows it to users. Durations are in milliseconds.
+/// Returns the name of a field type, as users see it in the catalogue of protocols. Durations are
+/// shown in milliseconds.
 constexpr std::string_view enum_name(FieldType type) {
     constexpr std::string_view names[] = {"integer", "boolean", "enumeration", "duration_ms",
                                           "nodes",   "record",  "text",        "optional",
@@ -40,10 +41,11 @@ struct FieldInfo {
     std::string name;
     FieldType type = FieldType::integer;
     std::vector<std::string> names{};  ///< an enumeration's value names, in order
-    /// For a record, this lists its fields. For an optional or a list, it has a single entry, which
-    /// describes the element type.
+    /// If the type is a `record` (a struct), this describes its fields. If the type is `optional`
+    /// or `list`, there is a single entry, which describes the element type.
     std::vector<FieldInfo> fields{};
-    /// The lowest allowed value of an integer field, or of each id in a list of nodes.
+    /// `low` and `high` are the inclusive limits of an integer field. For a list of nodes, they
+    /// apply to each node id.
     std::int64_t low = INT64_MIN;
     std::int64_t high = INT64_MAX;
 
@@ -143,7 +145,7 @@ void encode_fields(const T& value, Sink& sink) {
     encode_field(value, sink);
 }
 
-/// Encodes text as its length in bytes, followed by the bytes packed eight to a word.
+/// Encodes text as its length in bytes, followed by the bytes. Each 64-bit word holds eight bytes.
 template <class Sink>
 void encode_text(std::string_view text, Sink& sink) {
     sink.push_back(static_cast<std::int64_t>(text.size()));

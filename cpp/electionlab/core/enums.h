@@ -11,8 +11,8 @@ namespace electionlab {
 
 namespace detail {
 
-// Extracts an enumerator's name from the compiler's signature of this function. A value without a
-// name appears there as a cast, such as "(Role)7", and gives an empty result.
+// Extracts an enumerator's name from this function's signature, as the compiler prints it. A value
+// without a name appears in the signature as a cast, such as "(Role)7". The result is then empty.
 template <auto Value>
 constexpr std::string_view spelled() {
 #if defined(_MSC_VER) && !defined(__clang__)

@@ -1,5 +1,6 @@
 // Error handling. A caller's mistake throws `InvalidArgument`, and a bug in the engine fails an
-// `EL_ASSERT`. A violated property, such as split brain, is a result and not an error.
+// `EL_ASSERT`. A safety violation in a simulated cluster, such as split brain, is a normal result
+// and throws nothing.
 #pragma once
 
 #include <cstdio>
@@ -9,7 +10,8 @@
 
 namespace electionlab {
 
-/// A caller's mistake. The message names the parameter, its value and the allowed values.
+/// The exception for an invalid argument. Its message names the parameter, the given value and the
+/// allowed values.
 class InvalidArgument : public std::invalid_argument {
  public:
     using std::invalid_argument::invalid_argument;

@@ -1,8 +1,9 @@
 // Reproducible versions of log, exp and the normal quantile, built only from +, -, *, / and sqrt.
 //
-// IEEE 754 rounds those five operations exactly, and the build disables fused multiply-add, so
-// these functions give the same bits with every compiler and optimisation level. The C libraries'
-// versions differ in the last bit, which is enough to change the time of an event.
+// IEEE 754 rounds the basic arithmetic operations and sqrt exactly, and the build disables fused
+// multiply-add. These functions therefore give the same bits with every compiler and optimisation
+// level. In contrast, `log` and `exp` differ in the last bit between C libraries, which is enough
+// to change the time of an event.
 #pragma once
 
 namespace electionlab::exact {

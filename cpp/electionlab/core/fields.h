@@ -1,5 +1,5 @@
-// Each state and message lists its fields once with EL_FIELDS. Equality, hashing, printing, JSON
-// and the trace all use that list, so none of them can miss a field.
+// Each struct that serves as a state or message lists its fields once, with EL_FIELDS. Equality,
+// hashing, printing, JSON output and the trace all use that list, so none of them can miss a field.
 //
 //     struct VoteReply {
 //         Term term = 0;
@@ -66,8 +66,8 @@ namespace electionlab {
 template <class T>
 concept HasFields = requires { T::type_name; };
 
-/// An enumeration whose values have names. The values must count up from 0, and `enum_name` must
-/// return an empty name past the last one.
+/// Matches enumerations whose values have names. The values must count up from 0, and `enum_name`
+/// must return an empty string for a value past the last one.
 template <class E>
 concept NamedEnum = std::is_enum_v<E> && requires(E e) {
     { enum_name(e) } -> std::convertible_to<std::string_view>;
@@ -84,7 +84,8 @@ concept NodeIds =
 template <class T>
 concept TimeField = std::same_as<T, Duration> || std::same_as<T, Instant>;
 
-/// A type that provides its own hash and its own conversion to `Value`, such as a Python object.
+/// Matches types that provide their own hash and their own conversion to `Value`, such as a wrapped
+/// Python object.
 template <class T>
 concept OpaqueField = requires(const T& value) {
     { value.hash() } -> std::same_as<std::uint64_t>;
@@ -137,7 +138,8 @@ concept FieldValue =
 template <class T>
 constexpr bool check_field();
 
-/// Fails to compile unless T's field list names every member, and every member has an allowed type.
+/// Checks at compile time that T's EL_FIELDS list names every member, and that every member has an
+/// allowed type.
 template <HasFields T>
 constexpr bool check_fields() {
     static_assert(std::is_aggregate_v<T>);
@@ -201,8 +203,8 @@ void hash_into(std::uint64_t& hash, const T& value) {
             hash_word(hash, word);
         }
     } else {
-        // The value is a list. Hash its length first, so that the lists [1], [2, 3] and the lists
-        // [1, 2], [3] give different hashes.
+        // The value is a list. Hash its length first, because otherwise ([1], [2, 3]) and ([1, 2],
+        // [3]) would have the same hash.
         hash_word(hash, value.size());
         for (const auto& item : value) {
             hash_into(hash, item);
@@ -257,9 +259,9 @@ Value to_value(const T& value) {
 
 // --- parsing the fields that a user gives ---
 
-/// Parses `value` into `field`. `check_value` must have accepted the value. Members of a struct
-/// that the value does not mention are left unchanged. This function is not inlined, because GCC 12
-/// would give a false warning about an empty `std::optional`.
+/// Parses `value` into `field`. The caller must first validate `value` with `check_value`. If
+/// `field` is a struct, members that are missing from `value` stay unchanged. This function is not
+/// inlined, because GCC 12 would then give a false warning about an empty `std::optional`.
 template <class T>
 EL_SMALL void from_value(const Value& value, T& field) {
     if constexpr (HasFields<T>) {

@@ -1,8 +1,8 @@
-// An immutable, reference-counted list of node ids, for messages that grow as they travel, such as
-// Ring's election message.
+// An immutable, reference-counted list of node ids. It suits messages that collect ids as they
+// travel, such as the election message of the Ring algorithm.
 //
-// Its memory comes from a per-thread pool, so a running ring election does not allocate. Lists are
-// compared and hashed by content.
+// The lists take their memory from a per-thread pool, so a running ring election does not allocate.
+// Lists are compared and hashed by content.
 #pragma once
 
 #include <cstddef>

@@ -5,7 +5,8 @@
 
 namespace electionlab {
 
-/// A node of the cluster, 1..n. In Bully and Ring the number is also the priority.
+/// The id of a node, from 1 to n. The Bully and Ring algorithms also use the id as the node's
+/// priority.
 using NodeId = std::uint32_t;
 
 /// Means "no node", for example when no leader is known or no vote has been cast.

@@ -1,6 +1,6 @@
-// Inlining hints for the event loop. EL_HOT marks code that runs at every event and must be
-// inlined. EL_COLD marks code that runs rarely, or only while recording, and must stay out of the
-// loop.
+// Inlining hints for the simulator's event loop. EL_HOT marks code that runs at every event and
+// must be inlined. EL_COLD marks code that must not be inlined, because it runs rarely or only
+// while a run is being recorded.
 #pragma once
 
 // In a browser, code size matters more than speed, so WebAssembly builds get no hints.

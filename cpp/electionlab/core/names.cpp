@@ -8,7 +8,8 @@
 namespace electionlab {
 namespace {
 
-// Words that other programs use, each paired with the word that this project uses.
+// Synonyms for the "did you mean" suggestions. Each pair holds a word that a user may try, followed
+// by the word that this project uses.
 constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
     {"latency", "delay"}, {"drop", "loss"},      {"period", "interval"}, {"size", "nodes"},
     {"servers", "nodes"}, {"replicas", "nodes"}, {"n", "nodes"},         {"probability", "chance"},

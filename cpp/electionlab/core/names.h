@@ -1,4 +1,5 @@
-// Helpers for errors about unknown names, which suggest the closest name and list the valid ones.
+// Helpers that build error messages for unknown names. The messages suggest the most similar valid
+// name, and list all valid names.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +12,8 @@
 
 namespace electionlab {
 
-/// The name that is most similar to `given`, or empty if none is close.
+/// Returns the entry of `names` that is most similar to `given`, or an empty string if no entry is
+/// similar enough.
 std::string closest(std::string_view given, const std::vector<std::string>& names);
 
 /// The error text for an unknown value, such as "did you mean 'raft'? Must be one of 'raft',
@@ -31,8 +33,8 @@ std::vector<std::string> names_of() {
     return names;
 }
 
-/// The enumerator with the given name. Throws `InvalidArgument` with the valid names if there is
-/// none.
+/// Returns the enumerator named `given`. If there is none, throws an `InvalidArgument` that lists
+/// the valid names.
 template <class Enum>
 Enum value_named(const std::string& parameter, std::string_view given) {
     const std::vector<std::string> names = names_of<Enum>();

@@ -10,7 +10,8 @@
 
 namespace electionlab {
 
-/// A set of node ids 1..MaxNodes. Trivially copyable; iterates in ascending order.
+/// A set of node ids from 1 to `MaxNodes`. It is trivially copyable, and `for_each` visits the ids
+/// in ascending order.
 template <std::size_t MaxNodes>
 class NodeSet {
  public:

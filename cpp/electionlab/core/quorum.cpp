@@ -11,10 +11,11 @@ namespace electionlab {
 namespace {
 
 constexpr NodeId max_to_enumerate = 20;
-constexpr std::int64_t longest_side = 32;  // the most rows or columns of a grid quorum
+// The maximum number of rows, and of columns, in a grid quorum system.
+constexpr std::int64_t longest_side = 32;
 
-// If `q` only counts nodes, returns how many nodes a quorum needs. Returns 0 if `q` uses weights or
-// an explicit list of quorums.
+// Returns how many nodes a quorum of `q` needs. Returns 0 if a count is not enough to define `q`,
+// because `q` uses weights or an explicit list of quorums.
 std::int64_t count_of(const Quorum& q, NodeId nodes) {
     return q.kind == Quorum::Kind::majority   ? static_cast<std::int64_t>(quorum_size(nodes))
            : q.kind == Quorum::Kind::at_least ? q.needed
@@ -25,8 +26,8 @@ bool share_a_node(const IdList& a, const IdList& b) {
     return std::any_of(a.begin(), a.end(), [&](NodeId node) { return b.contains(node); });
 }
 
-// Whether every quorum of `q` intersects `set`, which means that the other nodes cannot form a
-// quorum.
+// Returns whether every quorum of `q` intersects `set`. Equivalently, the nodes outside `set`
+// cannot form a quorum.
 bool all_touch(const Quorum& q, const IdList& set, NodeId nodes) {
     if (q.kind == Quorum::Kind::listed) {
         return std::all_of(q.sets.begin(), q.sets.end(),

@@ -12,7 +12,7 @@
 
 namespace electionlab {
 
-/// The size of a majority, which is the smallest size at which any two sets of nodes intersect.
+/// Returns the size of a majority of `nodes` nodes. Any two sets of this size share a node.
 constexpr std::size_t quorum_size(std::size_t nodes) { return nodes / 2 + 1; }
 
 /// Whether `count` nodes are a majority of the whole cluster, including its crashed nodes.
@@ -20,13 +20,13 @@ constexpr bool has_quorum(std::size_t count, std::size_t nodes) {
     return count >= quorum_size(nodes);
 }
 
-/// A quorum system, which defines the sets of nodes that may decide. Protocols take it as an
-/// option.
+/// A quorum system, which defines which sets of nodes are enough to make a decision. Protocols take
+/// a quorum system as an option.
 ///
-/// `validate` rejects a system with two disjoint quorums, because both could decide. Set `unsafe`
-/// to allow such a system. Flexible Paxos uses one system for each of its two phases. Each may have
-/// disjoint quorums, but every quorum of one phase must intersect every quorum of the other, which
-/// `intersect` tests.
+/// `validate` rejects a system with two disjoint quorums, because they could make conflicting
+/// decisions. Set `unsafe` to allow such a system. Flexible Paxos uses a separate system for each
+/// of its two phases. Quorums of the same phase may be disjoint, but every quorum of one phase must
+/// intersect every quorum of the other. `intersect` tests that condition.
 struct Quorum {
     enum class Kind : std::uint8_t { majority, at_least, weighted, listed };
     friend constexpr std::string_view enum_name(Kind which) {
@@ -40,9 +40,11 @@ struct Quorum {
     std::int64_t needed = 0;
     /// Each node's weight, starting with node 1. Only the kind `weighted` uses it.
     std::vector<std::int64_t> weights;
-    /// The quorums of the kind `listed`. Any superset of one of these sets is also a quorum.
+    /// The explicit list of quorums, used if `kind` is `listed`. Any superset of one of these sets
+    /// is also a quorum.
     std::vector<IdList> sets;
-    bool unsafe = false;  ///< allows disjoint quorums
+    /// If true, `validate` accepts a system in which two quorums share no node.
+    bool unsafe = false;
 
     EL_FIELDS(Quorum, kind, needed, weights, sets, unsafe)
 
@@ -67,15 +69,21 @@ struct Quorum {
         return is_met_otherwise(votes);
     }
 
-    /// Throws `InvalidArgument` for the option `name` if the system does not fit the cluster size,
-    /// or if it has disjoint quorums and `unsafe` is not set.
+    /// Throws `InvalidArgument` if this quorum system does not fit a cluster of `nodes` nodes. It
+    /// also throws if two quorums are disjoint, except when `unsafe` is set. The error message
+    /// refers to the option as `name`.
     void validate(NodeId nodes, std::string_view name) const;
 
     // --- use as a protocol option ---
     static constexpr std::string_view option_type = "quorum";
-    /// Parses "majority", {"at_least": 2}, {"weights": [2, 1, 1], "needed": 3}, {"sets": [[1, 2],
-    /// [3]]} or {"grid": [rows, columns]}. A grid is stored as its sets. Each dictionary may also
-    /// have "unsafe": true.
+    /// Parses a quorum system in one of these forms:
+    ///   "majority"
+    ///   {"at_least": 2}
+    ///   {"weights": [2, 1, 1], "needed": 3}
+    ///   {"sets": [[1, 2], [3]]}
+    ///   {"grid": [rows, columns]}
+    /// Each dictionary may also contain "unsafe": true. A grid is converted to an explicit list of
+    /// quorums.
     static Quorum from_value(const Value& value, std::string_view name);
     [[nodiscard]] Value to_value() const;
 

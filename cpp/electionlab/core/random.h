@@ -2,8 +2,9 @@
 // key and from i, so a stream has no mutable state.
 //
 // The generator is SplitMix64 with its published constants (Steele, Lea and Flood, "Fast Splittable
-// Pseudorandom Number Generators", OOPSLA 2014). A bounded draw is the high word of a 64 x 64 bit
-// product (Lemire 2019). It omits the rejection step, so its bias is below range / 2^64.
+// Pseudorandom Number Generators", OOPSLA 2014). To draw from a range, we multiply a random word by
+// the size of the range, and keep the high 64 bits (Lemire 2019). We omit Lemire's rejection step,
+// which leaves a bias below range / 2^64.
 //
 // We do not use <random>, because its distributions differ between standard libraries, and because
 // an extra draw in one place must not shift the draws elsewhere.
@@ -24,8 +25,8 @@ constexpr std::uint64_t mix64(std::uint64_t z) {
 
 inline constexpr std::uint64_t golden_gamma = 0x9e3779b97f4a7c15ULL;
 
-/// The purpose of a random stream. The golden traces depend on these numbers, so append new
-/// purposes and never renumber.
+/// Says what a random stream is used for. The reference traces in the tests (golden traces) depend
+/// on these numbers, so add new purposes at the end and never renumber.
 enum class Purpose : std::uint32_t {
     /// Decides the loss, duplication, delay and reordering of a node's messages.
     network = 1,
@@ -46,23 +47,27 @@ enum class Purpose : std::uint32_t {
     protocol = 11,
 };
 
-/// A stream of random 64-bit words. Its key identifies the trial, the node and the purpose.
+/// A stream of random 64-bit words. Its key is derived from the simulation run, the node and the
+/// stream's `Purpose`.
 struct RandomStream {
     std::uint64_t key = 0;
 
-    /// Word number `index` of the stream, uniform over all 64-bit values.
+    /// Returns the random number at position `index` of the stream. It is uniform over all 64-bit
+    /// values.
     [[nodiscard]] constexpr std::uint64_t word(std::uint64_t index) const {
         return mix64(key + (index + 1) * golden_gamma);
     }
 };
 
-/// The key from which all random streams of one trial are derived.
+/// Returns the key from which all random streams of one simulation run are derived. `trial` is the
+/// number of the run within an experiment.
 constexpr std::uint64_t trial_key(std::uint64_t seed, std::uint64_t trial) {
     return mix64(mix64(seed + golden_gamma) ^ (trial * golden_gamma + 1));
 }
 
-/// The random stream for a trial key, a node and a purpose. `extra`, which must be below 2^24,
-/// distinguishes several streams with the same purpose.
+/// Returns the random stream that `node` uses for `purpose`. `key` identifies the simulation run,
+/// and comes from `trial_key`. `extra` distinguishes several streams with the same purpose, and
+/// must be below 2^24.
 constexpr RandomStream random_stream(std::uint64_t key, NodeId node, Purpose purpose,
                                      std::uint32_t extra = 0) {
     return {mix64(key ^ ((std::uint64_t{node} << 32 | std::uint64_t{extra} << 8 |
@@ -70,7 +75,8 @@ constexpr RandomStream random_stream(std::uint64_t key, NodeId node, Purpose pur
                          golden_gamma))};
 }
 
-/// Maps a uniform word to 0..span-1 by taking the high word of their 128-bit product.
+/// Maps a random 64-bit word to an integer from 0 to `span - 1`. The result is the high half of the
+/// 128-bit product `word * span`.
 constexpr std::uint64_t scale_word(std::uint64_t word, std::uint64_t span) {
 #ifdef __SIZEOF_INT128__
     __extension__ using Wide = unsigned __int128;
@@ -84,13 +90,14 @@ constexpr std::uint64_t scale_word(std::uint64_t word, std::uint64_t span) {
 #endif
 }
 
-/// Uniform over the whole numbers low..high, both ends included.
+/// Maps a random 64-bit word to a uniform integer from `low` to `high`, both included.
 constexpr std::int64_t uniform_integer(std::uint64_t word, std::int64_t low, std::int64_t high) {
     const auto span = static_cast<std::uint64_t>(high) - static_cast<std::uint64_t>(low) + 1;
     return static_cast<std::int64_t>(static_cast<std::uint64_t>(low) + scale_word(word, span));
 }
 
-/// True with probability p; exact for 0 and 1.
+/// Maps a random 64-bit word to true with probability `p`. The result is always false for p = 0,
+/// and always true for p = 1.
 constexpr bool chance(std::uint64_t word, double p) {
     if (p <= 0) {
         return false;
@@ -100,8 +107,8 @@ constexpr bool chance(std::uint64_t word, double p) {
     return static_cast<double>(word >> 11) < p * 9007199254740992.0;
 }
 
-/// A uniform number in the open interval (0, 1). It is the midpoint of one of 2^52 equal cells, so
-/// it is never 0 or 1.
+/// Maps a random 64-bit word to a uniform number between 0 and 1. The result is the midpoint of one
+/// of 2^52 equal subintervals, so it is never exactly 0 or 1.
 constexpr double open_unit(std::uint64_t word) {
     return (static_cast<double>(word >> 12) + 0.5) * (1.0 / 4503599627370496.0);
 }

@@ -1,5 +1,5 @@
-// A copy-on-write list, for large parts of states and messages that are copied and compared at
-// every event.
+// A copy-on-write list. States and messages are copied and compared at every event, so they use
+// this list for their large parts.
 #pragma once
 
 #include <algorithm>
@@ -31,7 +31,7 @@ class SharedList {
     [[nodiscard]] auto end() const { return all().end(); }
     [[nodiscard]] const T& operator[](std::size_t i) const { return all()[i]; }
 
-    /// Returns the items for modification, after copying them if another list shares them.
+    /// Returns the items for modification. If another list shares the items, they are copied first.
     [[nodiscard]] std::vector<T>& own() {
         if (items_ == nullptr || items_.use_count() != 1) {
             items_ = std::make_shared<std::vector<T>>(begin(), end());
@@ -63,8 +63,8 @@ template <class T>
 inline constexpr bool is_list<SharedList<T>> = true;
 }  // namespace detail
 
-/// Caches the result of a function for the list that it was last called with. Copies of that list
-/// share its storage, so they get the cached result too.
+/// A cache with one entry, for a function of a `SharedList`. It returns the cached result if it is
+/// called again with the same list, or with an unmodified copy of that list.
 template <class T, class Result>
 class ListCache {
  public:
@@ -72,8 +72,8 @@ class ListCache {
     const Result& of(const SharedList<T>& list, const Make& make) {
         if (!is_cached_ || !list.shares_with(list_)) {
             result_ = make(list);
-            // Keep a reference to the list, so that a different list cannot get the same address
-            // and be mistaken for it.
+            // Keep the list's storage alive. Otherwise a different list could get the same address,
+            // and would wrongly hit the cache.
             list_ = list;
             is_cached_ = true;
         }

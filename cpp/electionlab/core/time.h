@@ -1,5 +1,5 @@
-// Simulated time is counted in whole nanoseconds, so that sums are exact and runs are equal on
-// every platform.
+// Simulated time is counted in whole nanoseconds, so that sums are exact and a simulation gives the
+// same result on every platform.
 #pragma once
 
 #include <compare>

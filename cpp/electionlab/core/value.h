@@ -44,10 +44,10 @@ class Value {
     [[nodiscard]] const T* get_if() const {
         return std::get_if<T>(&data_);
     }
-    /// The dictionary entry for `key`. Returns nullptr if it is missing, or if this value is not a
-    /// dictionary.
+    /// Returns the dictionary entry for `key`. Returns nullptr if the key is missing, or if this
+    /// value is not a dictionary.
     [[nodiscard]] const Value* find(std::string_view key) const;
-    /// Like `find`, but a missing entry is a null value.
+    /// Like `find`, but returns a null `Value` if the key is missing.
     const Value& operator[](std::string_view key) const;
 
     /// The keys of a dictionary, in their order.
@@ -65,14 +65,15 @@ class Value {
 
 /// Reads the entries of a dictionary that a caller has given, and rejects unknown keys.
 ///
-/// Each `take` marks a key as known. `finish` throws `InvalidArgument` for any key that was never
-/// taken.
+/// Each call of `take` marks a key as known. `finish` throws `InvalidArgument` if the dictionary
+/// has a key that was never marked.
 class Reader {
  public:
     Reader(const Value& source, std::string what);
 
     [[nodiscard]] bool has(std::string_view key) const;
-    /// Marks the key as known, and returns its entry, or a null value if it is missing.
+    /// Marks `key` as known, so that `finish` accepts it. Returns the key's entry, or a null value
+    /// if the key is missing.
     const Value& take(std::string_view key);
     std::int64_t integer(std::string_view key, std::int64_t otherwise, std::int64_t low,
                          std::int64_t high);

@@ -1,8 +1,9 @@
 // A failure detector that any protocol can embed. An option selects the algorithm, and the
 // interface is the same for all of them.
 //
-// Every algorithm turns an arriving heartbeat into a deadline, until which its sender is trusted.
-// The protocol keeps one `PeerWatch` and one timer for each peer:
+// When a heartbeat arrives, the detector computes a deadline. The sender is trusted until that
+// deadline, and is suspected afterwards. The protocol keeps one `PeerWatch` and one timer for each
+// peer, and uses them like this:
 //
 //     on_start    effects.set_timer(Timer::suspect, peer, watch.begin(options, clock))
 //     heartbeat   if (const auto timeout = watch.heard(options, number, clock)) { set_timer ... }
@@ -29,12 +30,14 @@
 namespace electionlab {
 
 enum class DetectorKind : std::uint8_t {
-    fixed,  ///< a fixed timeout since the last heartbeat arrived
-    /// Sets each deadline relative to the heartbeat's send time, so it needs synchronised clocks.
+    fixed,  ///< Suspects a peer when a fixed time has passed since its last heartbeat arrived.
+    /// The NFD-S detector expects each heartbeat within a fixed time after it was sent. It
+    /// therefore needs synchronised clocks.
     nfd_s,
-    /// Sets each deadline relative to the heartbeat's estimated arrival time.
+    /// The NFD-E detector estimates when each heartbeat should arrive, and adds a safety margin.
     nfd_e,
-    /// Compares the time since the last heartbeat with the recent gaps between heartbeats.
+    /// The phi accrual detector compares the time since the last heartbeat with the recent gaps
+    /// between heartbeats.
     phi,
 };
 
@@ -45,7 +48,8 @@ struct DetectorOptions {
     Duration freshness_shift = ms(150);
     Duration freshness_margin = ms(150);
     std::uint32_t arrival_window = 32;
-    // The phi accrual detector suspects a peer at this suspicion level, which has no unit.
+    // The phi accrual detector suspects a peer when the suspicion level phi reaches this value. Phi
+    // has no unit.
     double phi_threshold = 8;
     std::uint32_t phi_window = 200;
     Duration phi_min_deviation = ms(10);
@@ -96,14 +100,13 @@ struct PeerWatch {
     PhiAccrual phi;
 
     /// Starts to monitor a peer, which is trusted at first. Returns how long the peer stays trusted
-    /// if no heartbeat arrives. That is one timeout, except that the detectors NFD-S and NFD-E wait
-    /// until the next heartbeat is due.
+    /// if no heartbeat arrives. The detectors NFD-S and NFD-E wait until the deadline of the next
+    /// heartbeat. The other detectors act as if a heartbeat had just arrived.
     Duration begin(const DetectorOptions& options, Instant now);
     /// Records the arrival of heartbeat `number`. Returns how much longer the peer is trusted, or
     /// nullopt if the heartbeat came too late to restore trust.
     std::optional<Duration> heard(const DetectorOptions& options, std::int64_t number, Instant now);
-    /// Marks the peer as suspected. Call it when the time that `begin` or `heard` returned has
-    /// passed.
+    /// Marks the peer as suspected. Call this when the timeout from `begin` or `heard` expires.
     void suspect() { suspected = true; }
 
     EL_FIELDS(PeerWatch, suspected, nfd_s, nfd_e, phi)

@@ -1,10 +1,11 @@
 // The fixed-timeout detector suspects a peer when no heartbeat has arrived for a given time.
 //
-// Source:      the simple algorithm that W. Chen, S. Toueg and M. K. Aguilera compare with, "On the
-//              Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5),
-//              2002.
-// Deviations:  their variant that discards very late heartbeats is left out. The timeout restarts
-//              whenever a heartbeat arrives, however late, which is the weakness that NFD-S fixes.
+// Source:      W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure Detectors",
+//              IEEE Transactions on Computers 51(5), 2002. The paper uses this simple algorithm as
+//              its baseline.
+// Deviations:  The paper also has a variant that discards very late heartbeats. Here every
+//              heartbeat restarts the timeout, however late it is. The NFD-S detector (nfd.h) fixes
+//              this weakness.
 #pragma once
 
 #include "electionlab/core/time.h"

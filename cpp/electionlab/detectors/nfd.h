@@ -1,5 +1,6 @@
-// The failure detectors NFD-S and NFD-E. They set each deadline from the time at which a heartbeat
-// is due, not from the arrival of the previous one.
+// The failure detectors NFD-S and NFD-E. They compute each deadline from the time at which the next
+// heartbeat is expected. In contrast, a fixed timeout counts from the arrival of the previous
+// heartbeat.
 //
 // Source:      W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure Detectors",
 //              IEEE Transactions on Computers 51(5), 2002. NFD-S is in sections 3 and 4, and
@@ -22,37 +23,41 @@
 
 namespace electionlab {
 
-/// The state of NFD-S for one peer, which is the number of the latest heartbeat received from it.
+/// The state of the NFD-S failure detector for one peer. It consists of the highest sequence number
+/// among the peer's heartbeats.
 struct NfdS {
     std::int64_t latest = 0;
 
-    /// Returns the deadline for heartbeat i, which the paper calls the freshness point tau_i. From
-    /// that time on, heartbeats numbered below i no longer count. `eta` is the heartbeat interval,
-    /// and `delta` is the allowed delay.
+    /// Returns the deadline for heartbeat i, which the paper calls the freshness point tau_i. After
+    /// that time, the peer is trusted only if heartbeat i or a later one has arrived. `eta` is the
+    /// heartbeat interval, and `delta` is the allowed delay.
     static constexpr Instant freshness_point(std::int64_t i, Duration eta, Duration delta) {
         return Instant{} + eta * i + delta;
     }
-    /// Records heartbeat `number`. Returns the time until which its sender is trusted, which may
-    /// already have passed.
+    /// Records the heartbeat with the given sequence number. Returns the time until which the
+    /// sender is trusted. That time may already have passed.
     Instant heard(std::int64_t number, Duration eta, Duration delta);
 
     EL_FIELDS(NfdS, latest)
 };
 
-/// The state of the NFD-E detector for one peer. For each recent heartbeat it stores an offset,
-/// which is the arrival time minus the nominal send time (the heartbeat's number times the
-/// heartbeat interval).
+/// The state of the NFD-E failure detector for one peer. It stores an offset for each recent
+/// heartbeat. The offset is the heartbeat's arrival time minus its scheduled send time. Heartbeat i
+/// is scheduled at i times the heartbeat interval.
 struct NfdE {
     std::int64_t latest = 0;
-    std::vector<std::int64_t> offsets;  ///< ring buffer of the last n offsets, in ns
-    std::size_t oldest = 0;             ///< index to overwrite next, once the buffer is full
+    /// A ring buffer with the offsets of the most recent heartbeats, in nanoseconds.
+    std::vector<std::int64_t> offsets;
+    /// The index in `offsets` that is overwritten next, once the buffer is full.
+    std::size_t oldest = 0;
 
     /// Records that heartbeat `number` arrived at `now` on the receiver's clock. Returns the time
     /// until which its sender is trusted.
     Instant heard(std::int64_t number, Instant now, Duration eta, Duration alpha,
                   std::size_t window);
     /// Returns the expected arrival time of heartbeat i, which the paper calls EA_i. It is the
-    /// nominal send time i * `eta` plus the mean of the recorded offsets.
+    /// scheduled send time plus the mean offset between sending and arrival. `eta` is the heartbeat
+    /// interval.
     [[nodiscard]] Instant expected_arrival(std::int64_t i, Duration eta) const;
 
     EL_FIELDS(NfdE, latest, offsets, oldest)

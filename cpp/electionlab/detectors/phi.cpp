@@ -46,7 +46,7 @@ double log_of_rest(double p) {
 }  // namespace
 
 double phi_of_deviations(double z) {
-    if (z >= 3) {  // work with logarithms, because the probability underflows beyond z = 38
+    if (z >= 3) {  // Work with logarithms, because the probability underflows beyond z = 38.
         return (z * z / 2 + ln_sqrt_2_pi - exact::log(mills_ratio(z))) / ln_10;
     }
     if (z >= -1) {
@@ -56,15 +56,16 @@ double phi_of_deviations(double z) {
         return -log_of_rest(central_tail(-z)) / ln_10;
     }
     const double x = -z;
-    // Beyond 37 deviations the result is too close to zero for a double.
+    // More than 37 standard deviations below the mean, the result is too close to zero for a
+    // double.
     return x > 37
                ? 0
                : -log_of_rest(inverse_sqrt_2_pi * exact::exp(-x * x / 2) * mills_ratio(x)) / ln_10;
 }
 
 double deviations_of_phi(double phi) {
-    // The bisection starts with a range that covers every allowed threshold. At 2200 deviations,
-    // phi exceeds the largest allowed value of 1e6.
+    // Find the answer by bisection. The initial range covers every allowed threshold, because phi
+    // at 2200 standard deviations exceeds the largest allowed threshold, 1e6.
     double low = -37, high = 2200;
     for (int step = 0; step < 60; ++step) {
         const double middle = low + (high - low) / 2;

@@ -1,12 +1,13 @@
-// Computes the suspicion level phi, which measures how unlikely a silence is if the gaps between
-// heartbeats are normally distributed.
+// Computes the suspicion level phi of the phi accrual failure detector. Phi measures how unlikely a
+// peer's current silence is, assuming that the gaps between heartbeats are normally distributed.
 //
 // Source: N. Hayashibara, X. Defago, R. Yared, T. Katayama, "The phi Accrual Failure Detector",
 // SRDS 2004, section 4: phi(t) = -log10 P(a gap is longer than t).
 //
-// The C library's erfc differs in its last bits between platforms. These functions use only +, -,
-// *, / and sqrt (core/exact_math.h), so they give the same bits everywhere. Akka approximates the
-// normal distribution with a logistic curve, which is cheaper but inaccurate in the tail.
+// We avoid the C library's `erfc`, because its last bits differ between platforms. These functions
+// use only basic arithmetic and sqrt (see core/exact_math.h), so they give the same bits
+// everywhere. Akka instead approximates the normal distribution with a logistic curve, which is
+// cheaper but inaccurate in the tail.
 #pragma once
 
 namespace electionlab {

@@ -1,14 +1,16 @@
-// The phi accrual failure detector. Its suspicion level grows as a peer's silence gets longer than
-// the recent gaps between its heartbeats.
+// The phi accrual failure detector. It computes a suspicion level, phi, by comparing a peer's
+// current silence with the recent gaps between the peer's heartbeats. The longer the silence, the
+// higher phi.
 //
 // Source:      N. Hayashibara, X. Defago, R. Yared, T. Katayama, "The phi Accrual Failure
 //              Detector", SRDS 2004. The options follow Akka's PhiAccrualFailureDetector.
 // Modelled:    the detector fits a normal distribution to a window of gaps between arrivals. It
 //              suspects a peer when phi(t) = -log10 P(gap > t) exceeds a threshold.
-// Deviations:  phi is not polled. It only grows between arrivals, so each arrival computes the
-//              time at which phi will reach the threshold, to the nanosecond.
-//              As in Akka, the first two gaps are guesses, and a gap that ends a suspicion is not
-//              added to the window, because one long outage would distort the estimate.
+// Deviations:  The detector does not poll phi. Between heartbeats phi can only grow, so at each
+//              heartbeat the detector computes the exact time at which phi will reach the
+//              threshold. As in Akka, the first two gaps are guesses. Also as in Akka, a gap is not
+//              recorded if the peer was suspected during it, because one long outage would distort
+//              the estimate.
 #pragma once
 
 #include <cstddef>
@@ -26,18 +28,21 @@ struct PhiAccrual {
         std::size_t window;         ///< how many recent gaps are kept
         Duration min_deviation;     ///< lower bound on the standard deviation of the gaps
         Duration acceptable_pause;  ///< added to the mean gap to tolerate ordinary pauses
-        Duration first_estimate;    ///< the gap that is assumed before any has been measured
+        /// The gap between heartbeats that is assumed until real gaps have been measured.
+        Duration first_estimate;
     };
 
     Instant last;                    ///< time of the last heartbeat, or of the start of monitoring
     std::vector<std::int64_t> gaps;  ///< ring buffer of the last `window` gaps, in ns
     std::size_t oldest = 0;
-    /// How far a silence must exceed the expected gap for phi to reach the threshold, in billionths
-    /// of a standard deviation. It is 0 until `start` is called.
+    /// The threshold for phi, converted to a number of standard deviations and multiplied by 1e9. A
+    /// peer is suspected when its silence exceeds the expected gap by that many standard
+    /// deviations. The value is 0 until `start` is called.
     std::int64_t nano_deviations = 0;
 
-    /// Starts to monitor a peer as if a heartbeat had just arrived. The window starts with two
-    /// gaps, of 3/4 and 5/4 of `first_estimate`. Returns the time until which the peer is trusted.
+    /// Starts to monitor a peer as if a heartbeat had just arrived. The history of gaps between
+    /// heartbeats starts with two guesses, 3/4 and 5/4 of `first_estimate`. Returns the time until
+    /// which the peer is trusted.
     Instant start(Instant now, const Options& options);
     /// Records a heartbeat, and returns the time until which its sender is trusted. If the sender
     /// was `suspected`, the gap since the previous heartbeat is not recorded, because an outage

@@ -1,8 +1,9 @@
 // The type-erased interface through which the engine runs a protocol. States, messages and options
 // are passed as `void*`, because only the protocol knows their types.
 //
-// The simulator, the checker and the trial runner are compiled once against this class.
-// `protocol_of.h` implements it for the struct that a protocol's author writes (see protocol.h).
+// The simulator, the model checker and the code that runs experiments use only this class, so they
+// are compiled once for all protocols. `protocol_of.h` implements this class on top of a concrete
+// protocol struct (see protocol.h).
 #pragma once
 
 #include <cstddef>
@@ -40,10 +41,11 @@ class AnyProtocol {
         bool commands = false;
         /// The protocol declares which of its fields hold epochs (terms or ballots).
         bool epochs = false;
-        /// Each node counts its random draws in its state, so the model checker can try every
-        /// outcome of a draw.
+        /// Each node's state counts the random numbers that the node has drawn. This lets the model
+        /// checker try every outcome of a random draw.
         bool counted_draws = false;
-        /// The protocol can identify stale messages, which will never have an effect.
+        /// The protocol can tell whether a message is stale, which means that delivering the
+        /// message can never have an effect.
         bool stale = false;
         /// The protocol's handlers may have side effects (a Python handler may print), so the
         /// engine must not run them a second time to write the trace.
@@ -51,7 +53,7 @@ class AnyProtocol {
         /// The protocol replicates a log.
         bool log = false;
     };
-    /// The size of the storage that the caller provides to `make_context`.
+    /// The number of bytes that the caller of `make_context` must provide for the context.
     static constexpr std::size_t context_size = sizeof(Context<int>);
 
     /// A node's state is one block of bytes. Its durable part (`disk`) is at offset 0, and its
@@ -86,18 +88,19 @@ class AnyProtocol {
                                                                    NodeId nodes) const = 0;
     [[nodiscard]] virtual Value options_to_value(const void* options) const = 0;
     [[nodiscard]] virtual std::vector<std::string> option_warnings(const void* options) const = 0;
-    /// The longest duration among all options.
+    /// Returns the longest duration that occurs in the options, such as the longest timeout.
     [[nodiscard]] virtual Duration longest_option(const void* options) const = 0;
     [[nodiscard]] virtual WriteRules write_rules(const void* options) const = 0;
 
     // --- event handlers; each returns the node's role, leader and epoch after the event ---
-    /// Constructs the protocol's `Context` in the storage `at`. The engine reuses this context for
-    /// all events, and updates its `ContextBase` part before each one.
+    /// Constructs the protocol's `Context` in the storage that `at` points to. The engine reuses
+    /// this context for all events, and updates its `ContextBase` part before each event.
     virtual ContextBase& make_context(void* at, const void* options,
                                       const ContextBase& base) const = 0;
     [[nodiscard]] virtual std::unique_ptr<EffectBuffer> make_effects() const = 0;
-    /// Sets `disk` to its contents before the node's first start. `leader` is the node that leads
-    /// from the beginning (a warm start), or `no_node` if the cluster starts without a leader.
+    /// Fills `disk` with the contents that it has before the node's first start. `leader` is the
+    /// node that already leads when the run begins, or `no_node` if the cluster starts without a
+    /// leader.
     virtual void initial_disk(void* disk, const void* options, NodeId node,
                               NodeId leader) const = 0;
     virtual void empty_disk(void* disk, const void* options, NodeId node) const = 0;
@@ -111,8 +114,9 @@ class AnyProtocol {
                             const Value& fields, EffectBuffer&) const = 0;
     [[nodiscard]] virtual View view(const void* state, const ContextBase&) const = 0;
 
-    // --- changes that a user makes by hand, with values that the caller has validated ---
-    /// Builds a message of the kind with index `kind`. Missing fields are 0, false or empty.
+    // --- messages and state changes that a user injects (the caller validates the values) ---
+    /// Builds a message from `fields`. `kind` is the index of the message's type in
+    /// `describe().messages`. Fields that are not given are 0, false or empty.
     virtual void make_message(void* message, std::size_t kind, const Value& fields) const = 0;
     /// Sets a field of a node's disk or memory. Returns false if there is no such field.
     virtual bool set_field(void* state, const ContextBase&, std::string_view name,
@@ -121,9 +125,9 @@ class AnyProtocol {
     // --- safety checks ---
     // Each check returns a bit mask. Bit i is set if the i-th invariant or property in `describe()`
     // is violated.
-    /// Checks the invariants of one node across one event. `before` and `published` describe the
-    /// node before the event, where `published` is the disk state that its earlier messages may
-    /// depend on. `after` and `disk` describe the node after the event.
+    /// Checks the invariants of one node across one event. `before` and `after` are the node's
+    /// role, leader and epoch before and after the event. `published` is the node's disk as it was
+    /// when the node last sent messages, and `disk` is the disk after the event.
     [[nodiscard]] virtual std::uint64_t broken_invariants(const void* published, const View& before,
                                                           const void* disk,
                                                           const View& after) const = 0;
@@ -131,8 +135,8 @@ class AnyProtocol {
                                                           const AllStates& states,
                                                           std::span<const View> views,
                                                           NodeId members) const = 0;
-    /// Explains why the live nodes cannot elect a leader. Returns nullopt if the protocol has no
-    /// rule of its own for this.
+    /// Explains why the live nodes cannot elect a leader. Returns nullopt if the protocol offers no
+    /// explanation of its own.
     [[nodiscard]] virtual std::optional<std::string> why_no_leader(
         const void* options, std::span<const View> views) const = 0;
 
@@ -140,8 +144,8 @@ class AnyProtocol {
     /// Returns the entries of the node's log, each as a dictionary with the keys index, term,
     /// label, committed, applied and snapshot.
     [[nodiscard]] virtual Value log(const void* /*state*/) const { return {}; }
-    /// Clears the memory of a crashed node, except for the fields that the log invariants need. The
-    /// disk must already be in its state after the crash.
+    /// Clears the memory of a crashed node, but keeps the bookkeeping that the safety checks of the
+    /// replicated log need. The caller must first reset the disk to what has survived the crash.
     virtual void forget(void* /*state*/, bool /*was_writing*/) const {}
     /// Returns the cluster membership that this node currently uses, or null if the protocol has no
     /// membership changes.
@@ -153,7 +157,8 @@ class AnyProtocol {
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;
 
     // --- for the model checker ---
-    // The `find_` functions append every timestamp or epoch in a value to `found`, in field order.
+    // `find_instants` appends the timestamps in `value` to `found`, and `find_epochs` appends the
+    // epochs. Both follow the order of the fields.
     enum class Part : std::uint8_t { disk, memory, message };
     virtual void find_instants(Part part, void* value, std::vector<Instant*>& found) const = 0;
     virtual void find_epochs(Part part, void* value, std::vector<Epoch>& found) const = 0;
@@ -165,8 +170,8 @@ class AnyProtocol {
     [[nodiscard]] virtual bool is_symmetric(const void* options) const = 0;
     [[nodiscard]] virtual bool is_stale(const void* state, const ContextBase&,
                                         const void* message) const = 0;
-    /// The number of random draws that a node has made. Each draw has `draw_range` possible
-    /// outcomes.
+    /// Returns how many random numbers the node has drawn. `draw_range` returns how many outcomes
+    /// one draw can have.
     [[nodiscard]] virtual std::uint64_t draws_made(const void* state) const = 0;
     [[nodiscard]] virtual std::int64_t draw_range(const void* options, NodeId members) const = 0;
 

@@ -1,4 +1,5 @@
-// The members of a cluster whose membership can change (Raft paper, section 6).
+// The current membership of a cluster in which nodes can be added and removed (Raft paper, section
+// 6).
 #pragma once
 
 #include "electionlab/core/fields.h"
@@ -11,7 +12,8 @@ struct Configuration {
     using Nodes = NodeSet<64>;
 
     Nodes voters{};
-    /// The previous voters during a membership change by joint consensus. Otherwise it is empty.
+    /// During a membership change by joint consensus, this set holds the voters from before the
+    /// change. At other times it is empty.
     Nodes old_voters{};
     /// The nodes that receive the log but do not count towards a quorum.
     Nodes learners{};
@@ -25,8 +27,8 @@ struct Configuration {
     [[nodiscard]] bool has_member(NodeId node) const {
         return has_voter(node) || learners.contains(node);
     }
-    /// Whether the nodes for which agrees(node) is true are a quorum. A joint configuration needs
-    /// separate quorums of the old and the new voters.
+    /// Returns whether the agreeing nodes form a quorum. A node agrees if `agrees(node)` is true.
+    /// During joint consensus, both the old voters and the new voters must reach a quorum.
     [[nodiscard]] bool is_quorum(const auto& agrees, const Quorum& rule = {}) const {
         const auto among = [&](const Nodes& all) {
             Nodes agreeing;

@@ -1,5 +1,6 @@
-// Election safety: at most one leader per epoch, or at a time. The simulator and the checker test
-// it on the nodes' views, in the same way for every protocol.
+// Election safety means that there is at most one leader per epoch, or at most one leader at a
+// time. The simulator and the model checker test it in the same way for every protocol, using only
+// each node's role and epoch.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +18,8 @@ namespace electionlab {
 inline constexpr std::string_view one_leader_per_epoch = "one_leader_per_epoch";
 inline constexpr std::string_view one_leader_at_a_time = "one_leader_at_a_time";
 
-/// The highest-numbered node other than `node` that acts as leader, or `no_node` if there is none.
+/// Looks for a leader other than `node`. Returns the highest id among such leaders, or `no_node` if
+/// there is none.
 constexpr NodeId other_leader(std::span<const View> views, NodeId node) {
     for (auto i = static_cast<NodeId>(views.size()); i > 0; --i) {
         if (i != node && views[i - 1].leads()) {
@@ -27,8 +29,8 @@ constexpr NodeId other_leader(std::span<const View> views, NodeId node) {
     return no_node;
 }
 
-/// The leader of each epoch so far. "At most one leader per epoch" needs this history, because two
-/// leaders of one epoch need not act at the same time.
+/// Records which node has led each epoch. The check "at most one leader per epoch" needs this
+/// history, because two nodes may lead the same epoch at different times.
 struct EpochLeaders {
     struct Entry {
         Epoch epoch = 0;
@@ -39,8 +41,8 @@ struct EpochLeaders {
 
     EL_FIELDS(EpochLeaders, entries)
 
-    /// Records that `node` leads in `epoch`. Returns a different node that has already led in that
-    /// epoch, or `no_node`.
+    /// Records that `node` leads in `epoch`. If a different node has already led that epoch,
+    /// returns that node's id. Otherwise returns `no_node`.
     NodeId claim(Epoch epoch, NodeId node) {
         const auto place =
             std::lower_bound(entries.begin(), entries.end(), epoch,

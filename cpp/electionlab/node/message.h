@@ -1,4 +1,5 @@
-// The kinds, names and fields of messages and commands, derived from a variant of small structs.
+// A protocol declares its messages and commands as variants of small structs. This file derives
+// their names and field lists from those structs.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +16,7 @@
 
 namespace electionlab {
 
-/// A kind of message, or of command, with its fields.
+/// Describes one type of message or command by its name and its fields.
 struct KindInfo {
     std::string name;
     std::vector<FieldInfo> fields;
@@ -57,8 +58,9 @@ EL_SMALL std::vector<KindInfo> message_kinds(std::type_identity<std::variant<Kin
     return {KindInfo{std::string(Kinds::type_name), field_infos<Kinds>()}...};
 }
 
-/// Builds a command from a name and fields that `check_command` has accepted. This template is
-/// specialised for variants below, and Python protocols provide their own specialisation.
+/// Builds a command from its name and its field values. `check_command` must have validated both.
+/// This template is specialised for variants below, and Python protocols provide their own
+/// specialisation.
 template <class Command>
 struct CommandTraits;
 
@@ -82,8 +84,8 @@ struct CommandTraits<std::variant<Kinds...>> {
     }
 };
 
-/// Validates a command. Throws `InvalidArgument` unless `name` is one of the `kinds` of command and
-/// `fields` matches the fields of that kind.
+/// Validates a command. `name` must be the name of an entry in `kinds`, and `fields` must match
+/// that entry's fields. Throws `InvalidArgument` otherwise.
 void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
                    const Value& fields);
 

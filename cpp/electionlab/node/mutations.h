@@ -2,7 +2,7 @@
 //
 //     enum class RaftMutation : std::uint8_t { double_vote, ... };        // with enum_name
 //     Mutations<RaftMutation> mutations;                                  // in its options
-//     if (ctx.options.mutations.has(RaftMutation::double_vote)) { ... }   // where the rule is
+//     if (ctx.options.mutations.has(RaftMutation::double_vote)) { ... }   // in a handler
 //
 // All mutations are off by default. A user turns one on by name: mutations={"double_vote"}.
 #pragma once

@@ -12,8 +12,8 @@ namespace electionlab {
 
 /// The options of one node.
 struct NodeOptions {
-    Value::Dict given;  ///< the options that were set for this node
-    /// All options of this node, which are the cluster's options with `given` applied on top.
+    Value::Dict given;  ///< The options that were set specifically for this node.
+    /// The complete options of this node. They are the cluster's options, overridden by `given`.
     std::shared_ptr<const void> all;
 };
 /// Per-node options by node id. A node that uses the cluster's options unchanged has no entry.
@@ -28,9 +28,10 @@ struct ClusterOptions {
     /// The names of the services, such as a lease manager. A service is a simulated node that is
     /// not a member of the cluster. The ids of the services follow those of the members.
     [[nodiscard]] std::vector<std::string> services() const;
-    /// Returns a node's options with `changes` applied. Throws `InvalidArgument` if a changed
-    /// option is invalid, must be the same at all nodes, or cannot change while the node is
-    /// `running`. The error message begins with `name`.
+    /// Returns a node's options with `changes` applied. Throws `InvalidArgument` if a new value is
+    /// invalid, or if a changed option must be the same at all nodes. If the node is `running`,
+    /// this function also rejects options that may change only while the node is down. The error
+    /// message begins with `name`.
     [[nodiscard]] NodeOptions changed(const NodeOptions& before, const Value& changes, bool running,
                                       const std::string& name) const;
     /// Parses per-node options such as {"2": {"pre_vote": true}, "lease manager": {...}}. A null

@@ -7,9 +7,9 @@
 namespace electionlab {
 namespace {
 
-// Returns the part of a note's format that follows the "[id] " prefix. The parsers in this file
-// need no error handling, because every format was validated at compile time or built by
-// `free_text_format`.
+// Skips the "[id] " prefix of a trace note's format string, and returns the rest. The parsers in
+// this file need no error handling, because every format string was either validated at compile
+// time or built by `free_text_format`.
 const char* sentence_of(const char* format) {
     return *format == '[' ? detail::end_of_name(format + 1) + 2 : format;
 }

@@ -1,13 +1,16 @@
-// A note says why a handler did what it did. It has an id, a sentence, and up to two named fields:
+// A note is a trace entry in which a protocol's handler explains a decision. A note has an id, a
+// human-readable sentence, and up to two named fields:
 //
 //     effects.note("[grants_vote] grants its vote in term {term} to node {candidate:node}",
 //                  request.term, from);
 //
-// Traces store and hash the id and the fields, and programs read only those. The sentence is
-// rendered when a person reads the trace, so it can be reworded at any time.
+// A trace stores and hashes only the note's id and fields, and programs read only these two parts.
+// The human-readable sentence is produced when the trace is displayed, so it can be reworded at any
+// time.
 //
-// A field is a whole number, or a node if its name is followed by `:node`. A note without an id in
-// brackets gets the id `free_text`. Write `{{` for a literal opening brace.
+// A field holds an integer. If the field's name is followed by `:node`, the integer is a node id. A
+// note that does not start with an id in brackets gets the id `free_text`. Write `{{` for a literal
+// opening brace.
 #pragma once
 
 #include <concepts>
@@ -24,11 +27,12 @@ namespace electionlab {
 
 namespace detail {
 
-// Reports a malformed note format as a compile error. This function is deliberately not constexpr,
-// so calling it during constant evaluation fails, and the compiler's message shows the reason.
+// Reports a malformed format string of a trace note as a compile error. This function is
+// deliberately not constexpr, so calling it during constant evaluation fails. The compiler's
+// message then shows the reason.
 inline void invalid_note(const char* /*reason*/) {}
 
-// The end of the id or field name that begins at `name`.
+// Returns a pointer just past the identifier (a note's id or a field name) that starts at `name`.
 constexpr const char* end_of_name(const char* name) {
     const char* end = name;
     while ((*end >= 'a' && *end <= 'z') || (*end >= '0' && *end <= '9') || *end == '_') {
@@ -37,8 +41,8 @@ constexpr const char* end_of_name(const char* name) {
     return end;
 }
 
-// Checks at compile time that the note format `at` is well formed and has one field per argument.
-// Bit i of `node_ids` is set if argument i is a `NodeId`.
+// Validates the format string `at` of a trace note at compile time. The string must be well formed
+// and have one field per argument. Bit i of `node_ids` is set if argument i is a `NodeId`.
 constexpr void check_note(const char* at, std::size_t arguments, unsigned node_ids) {
     if (*at == '[') {
         const char* const end = end_of_name(at + 1);
@@ -71,8 +75,8 @@ constexpr void check_note(const char* at, std::size_t arguments, unsigned node_i
 
 }  // namespace detail
 
-/// The format string of a note, which must be a literal. The constructor checks it at compile time
-/// against the types of the arguments.
+/// The format string of a trace note. It must be a literal, because the constructor checks it
+/// against the types of the arguments at compile time.
 template <class... Fields>
 struct NoteFormat {
     static_assert(sizeof...(Fields) <= 2, "a note has at most two fields");
@@ -87,15 +91,15 @@ struct NoteFormat {
     const char* text;
 };
 
-/// A handler's explanation of a decision. It consists of a format string and the values of up to
-/// two fields.
+/// A trace entry in which a protocol's handler explains a decision. It consists of a format string
+/// and the values of up to two fields.
 struct Note {
     Note() = default;
     template <std::integral... Fields>
     constexpr Note(NoteFormat<std::type_identity_t<Fields>...> literal, Fields... fields)
         : format(literal.text), values{static_cast<std::int64_t>(fields)...} {}
-    /// Creates a note without validating its format, which must come from another note or from
-    /// `free_text_format`. The string is not copied, so it must outlive the note.
+    /// Creates a note without validating the format string. The string must come from another note
+    /// or from `free_text_format`. It is not copied, so it must outlive the note.
     static Note unchecked(const char* format, std::int64_t first = 0, std::int64_t second = 0) {
         Note note;
         note.format = format;
@@ -104,21 +108,24 @@ struct Note {
         return note;
     }
 
-    /// The id that the format gives in square brackets, or "free_text" if it gives none.
+    /// Returns the id in square brackets at the start of the format string, or "free_text" if there
+    /// is no such id.
     [[nodiscard]] std::string_view id() const;
-    /// The sentence with the values filled in: "grants its vote in term 3 to node 2".
+    /// Returns the note's text with the field values filled in, for example "grants its vote in
+    /// term 3 to node 2".
     [[nodiscard]] std::string sentence() const;
-    /// Adds `note` (the id), `fields` and `node_fields` to a row of a trace file, unless they are
-    /// empty. Fields are sorted by name, so that their order in the sentence does not matter.
+    /// Adds this note to `row`, which is one entry of a trace file. The keys are `note` (the id),
+    /// `fields` and `node_fields`, and empty ones are left out. The fields are sorted by name, so
+    /// that reordering them in the note's text does not change the file.
     void add_to(Value::Dict& row) const;
 
     const char* format = nullptr;
-    /// The values of the fields, in the order in which the fields appear in the sentence.
+    /// The values of the fields, in the order in which the fields appear in the format string.
     std::int64_t values[2] = {};
 };
 
-/// Returns a note format whose sentence is exactly `text`, by escaping any opening braces. Its id
-/// is `free_text`.
+/// Turns arbitrary text into the format string of a trace note with the id `free_text`. Opening
+/// braces are escaped, so the note displays exactly `text`.
 std::string free_text_format(std::string_view text);
 
 }  // namespace electionlab

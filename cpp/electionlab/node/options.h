@@ -34,10 +34,10 @@
 
 namespace electionlab {
 
-/// Whether one node may have its own value of an option, and when that value may change.
+/// Says whether an option may differ between nodes, and when a node's value may change.
 enum class OptionScope : std::uint8_t {
-    /// The option must be the same at all nodes. This applies to lists, quorums and the options
-    /// named in `Options::cluster_wide`.
+    /// The option must be the same at all nodes. This applies to options whose value is a list or a
+    /// quorum system, and to the options named in `Options::cluster_wide`.
     cluster,
     /// A node's value may change only while the node is down. This is the default.
     restart,
@@ -50,7 +50,8 @@ enum class OptionScope : std::uint8_t {
 struct OptionInfo {
     /// The option's name, which includes its unit, as in election_timeout_ms.
     std::string name;
-    /// One of range_ms, ms, integer, number, boolean, choice, list, quorum and mutations.
+    /// The option's type, which is "range_ms", "ms", "integer", "number", "boolean", "choice",
+    /// "list", "quorum" or "mutations".
     std::string type;
     Value default_value;
     std::string doc;
@@ -199,9 +200,9 @@ std::vector<std::string> option_warnings(const Options& options) {
     }
 }
 
-/// Returns a warning if the heartbeat interval is not shorter than `silence`, the timeout after
-/// which followers suspect the leader. Such a cluster would hold elections forever. `name` is the
-/// name of the timeout's option.
+/// Returns a warning if heartbeats are too rare to prevent timeouts, because such a cluster would
+/// hold elections forever. `silence` is the timeout after which followers suspect the leader, and
+/// `name` is the name of its option. The heartbeat `interval` should be shorter than that timeout.
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {

@@ -1,6 +1,7 @@
-// A protocol's safety conditions, which both the simulator and the checker test. An invariant
-// relates one node's state before and after an event. A property is about all nodes at one moment.
-// Election safety is the same for all protocols, and is in election_safety.h.
+// Defines the two kinds of safety condition that a protocol can declare. An invariant compares one
+// node's state before and after an event. A property is a condition on all nodes at one moment.
+// Both the simulator and the model checker test them. Election safety is the same for all
+// protocols, so it has its own file, election_safety.h.
 #pragma once
 
 #include <cstddef>
@@ -14,27 +15,31 @@
 
 namespace electionlab {
 
-/// The part of a node that other nodes can observe. It consists of the node's view (role, leader
-/// and epoch) and the disk state that its messages may depend on.
+/// The part of a node's state that other nodes can observe. `view` holds the node's role, leader
+/// and epoch. `disk` holds the disk contents, which the node's messages can reveal.
 template <class P>
 struct Observable {
     const typename P::Disk& disk;
     const View& view;
 };
 
-/// An invariant of one node across one event, including crashes and restarts. It must hold when
-/// `before` equals `after`, because the engine skips the check if nothing has changed.
+/// A condition that compares one node's state before and after an event. Crashes and restarts also
+/// count as events. The condition must hold when `before` equals `after`, because the engine skips
+/// the check if nothing has changed.
 template <class P>
 struct Invariant {
     std::string_view name;
     bool (*holds)(const Observable<P>& before, const Observable<P>& after);
 };
 
-/// Describes the changes since all properties last held, so that a check can skip unchanged nodes.
+/// Describes what has changed since the last successful check of the safety properties, so that the
+/// next check can skip unchanged nodes.
 struct Change {
-    /// The only node whose handler has run, or `no_node` if anything may have changed.
+    /// If only one node has handled an event, this is its id. It is `no_node` if any node may have
+    /// changed.
     NodeId node = no_node;
-    /// Whether that node's disk or view may have changed. If false, only its memory has changed.
+    /// Whether the disk, role, leader or epoch of `node` may have changed. If false, only the
+    /// node's memory has changed.
     bool observable = true;
 };
 
@@ -52,8 +57,8 @@ class AllStates {
         return each_ != nullptr ? static_cast<const std::byte*>(each_[node - 1]) + offset_
                                 : first_ + stride_ * (node - 1);
     }
-    /// For a protocol that wraps another one, returns the states of the inner protocol. Each inner
-    /// state begins `offset` bytes into the outer state.
+    /// Returns the states of an inner protocol that another protocol wraps. Each node's inner state
+    /// begins `offset` bytes into its outer state.
     [[nodiscard]] AllStates inner(std::size_t offset) const {
         AllStates states = *this;
         if (each_ != nullptr) {
@@ -74,11 +79,11 @@ class AllStates {
     Change change_;
 };
 
-/// The state and the `View` of every member and service at one moment, as a property check sees
-/// them. This class does not own the data.
+/// The input of a safety property. It gives access to the current state and `View` (role, leader
+/// and epoch) of every member and service, but does not own that data.
 ///
-/// A node that is down has the role `down`, an empty memory, and the disk that it will restart
-/// with.
+/// A node that is down has the role `down` and an empty memory. Its disk holds the contents that
+/// the node will find when it restarts.
 ///
 /// A simulation checks properties after every event. To stay fast in a large cluster, a property
 /// should use `every_member`, `changed` and `observable_changed` to examine only the nodes that
@@ -92,31 +97,33 @@ class AllNodes {
 
     [[nodiscard]] const typename P::Options& options() const { return *options_; }
     [[nodiscard]] NodeId members() const { return members_; }
-    /// The number of members plus services.
+    /// The number of simulated nodes, counting both the cluster's members and services such as a
+    /// lease manager.
     [[nodiscard]] NodeId actors() const { return static_cast<NodeId>(views_.size()); }
     [[nodiscard]] const State<P>& state(NodeId node) const {
         return *static_cast<const State<P>*>(states_.of(node));
     }
     [[nodiscard]] const View& view(NodeId node) const { return views_[node - 1]; }
-    /// The views of all actors, starting with node 1.
+    /// The role, leader and epoch of every member and service, starting with node 1.
     [[nodiscard]] std::span<const View> views() const { return views_; }
 
-    /// Whether a node's state or view may have changed since the last check at which all properties
-    /// held.
+    /// Whether the node may have changed in any way since the last successful check of the safety
+    /// properties.
     [[nodiscard]] bool changed(NodeId node) const {
         return states_.change().node == no_node || states_.change().node == node;
     }
-    /// Whether a node's disk or view may have changed. This relies on handlers calling `persist`
-    /// whenever they change the disk.
+    /// Whether the node's disk, role, leader or epoch may have changed since the last successful
+    /// check. The answer is reliable only if handlers call `persist` whenever they change the disk.
     [[nodiscard]] bool observable_changed(NodeId node) const {
         return changed(node) && states_.change().observable;
     }
-    /// Whether any node's disk or view may have changed.
+    /// Whether the disk, role, leader or epoch of any node may have changed since the last
+    /// successful check.
     [[nodiscard]] bool observable_changed() const { return states_.change().observable; }
-    /// Whether `holds(node)` is true for every member. To save time, members that have not changed
-    /// since the last successful check are skipped. `holds` may therefore depend only on that
-    /// node's state and view, and on the disk of `service` if one is given. It may also compare the
-    /// node with other nodes, if the comparison is symmetric.
+    /// Returns whether `holds(node)` is true for every member. To save time, this function skips
+    /// members that have not changed since the last successful check. `holds` may therefore read
+    /// only the node's own state and `View`, and the disk of `service` if one is given. As an
+    /// exception, `holds` may compare the node with other nodes if the comparison is symmetric.
     template <class Holds>
     [[nodiscard]] bool every_member(const Holds& holds, NodeId service = no_node) const {
         const NodeId only = states_.change().node;

@@ -1,5 +1,5 @@
-// Adapts the struct that a protocol's author writes (protocol.h) to the type-erased interface that
-// the engine runs (any_protocol.h).
+// Adapts a concrete protocol struct (see protocol.h) to the engine's type-erased interface,
+// `AnyProtocol`.
 //
 // Only the protocol's own source file includes this header, so that the handlers can be inlined
 // into the adapter. That file registers the protocol like this:
@@ -286,8 +286,9 @@ class ProtocolOf final : public AnyProtocol {
         return static_cast<const PContext&>(context);
     }
 
-    // Runs a handler and returns the node's new view. It also records whether the handler sends
-    // messages after the disk has changed, because the invariants must then be checked.
+    // Runs a handler, and returns the node's new role, leader and epoch. It also sets a flag in
+    // `effects` if the handler sends messages from a changed disk state, because the engine must
+    // then check the invariants.
     template <class Handler>
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {
@@ -326,7 +327,8 @@ const AnyProtocol& protocol_of() {
 
 }  // namespace electionlab
 
-/// Defines the function `<name>_protocol()`, which the list in catalog/catalog.cpp refers to.
+/// Defines the function `<name>_protocol()`, which returns the protocol. The list of built-in
+/// protocols in catalog/catalog.cpp uses that function.
 #define EL_PROTOCOL(name, ...)                            \
     const ::electionlab::AnyProtocol& name##_protocol();  \
     const ::electionlab::AnyProtocol& name##_protocol() { \

@@ -14,21 +14,21 @@ enum class TimeoutPolicy : std::uint8_t {
     redrawn,
     /// The timeout is drawn once each time the node starts.
     drawn_once,
-    /// Once `min` has elapsed, a new timeout is drawn at every tick. The timer fires as soon as the
-    /// elapsed time exceeds the latest draw.
+    /// After the minimum timeout has elapsed, a new timeout is drawn at every tick. The timer fires
+    /// as soon as the elapsed time exceeds the latest timeout drawn.
     redrawn_each_tick,
-    /// The timeout is a random whole number of ticks of a periodic ticker that runs on the node.
+    /// The node runs a periodic ticker, and the timer fires after a random whole number of ticks.
     quantised,
     /// The timeout is drawn whenever the timer is armed, and is rounded to whole ticks, as in
     /// LogCabin. The shortest and the longest value are therefore half as likely as the others.
     rounded,
-    /// Like `quantised`, but the node keeps its draw until the term changes or the node restarts,
-    /// as in etcd.
+    /// Like `quantised`, but the number of ticks is drawn again only when the term changes or the
+    /// node restarts, as in etcd.
     quantised_per_term,
 };
 
-/// The timeout of a timer, measured on the node's own clock. The model checker ignores the timeout
-/// when it runs without time.
+/// Specifies a timer's timeout as a range, measured on the node's own clock. The model checker
+/// ignores the timeout if it does not model time.
 struct TimerSpec {
     Duration min;
     Duration max;

@@ -41,7 +41,7 @@ class ValueType {
     bool is_plain_;
 };
 
-/// The `ValueType` of a C++ type T, which is a protocol's disk, memory or message.
+/// Implements `ValueType` for the C++ type T, which is a protocol's disk, memory or message type.
 template <class T>
 class ValueTypeOf final : public ValueType {
  public:
@@ -80,9 +80,9 @@ const ValueType& value_type() {
     return type;
 }
 
-/// The layout of one node's storage. It holds the node's disk and memory, and two more copies of
-/// the disk. The "stable" copy is what would survive a crash, and the "published" copy is what the
-/// messages sent so far may depend on.
+/// Describes how one node's state is laid out in storage. The storage holds the node's disk and
+/// memory, and two more copies of the disk. The "stable" copy is what would survive a crash. The
+/// "published" copy is the disk as it was when the node last sent messages.
 class NodeType final : public ValueType {
  public:
     /// The disk is at offset 0, and the memory at offset `memory_at`.
@@ -95,11 +95,12 @@ class NodeType final : public ValueType {
           published_at_(memory_at_ + memory_->size()),
           stable_at_(published_at_ + disk_->size()) {}
 
-    // --- the parts of a node; disk and memory together are its `State` ---
+    // --- access to the parts of a node's storage (disk and memory form its `State`) ---
     [[nodiscard]] std::size_t memory_at() const { return memory_at_; }
     EL_HOT void* disk(void* node) const { return node; }
     EL_HOT void* memory(void* node) const { return at(node, memory_at_); }
-    /// The disk state that the messages sent so far may depend on.
+    /// The disk as it was when the node last sent messages. Other nodes may have observed this
+    /// state.
     EL_HOT void* published(void* node) const { return at(node, published_at_); }
     /// The disk state that would survive a crash.
     EL_HOT void* stable(void* node) const { return at(node, stable_at_); }

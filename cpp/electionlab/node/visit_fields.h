@@ -1,4 +1,5 @@
-// Visitors with which the checker finds the timestamps, epochs and node ids inside a value.
+// Functions that find the timestamps, epochs and node ids inside a state or message, for use by the
+// model checker.
 #pragma once
 
 #include <concepts>
@@ -38,16 +39,16 @@ void for_each_instant(T& value, Visit&& visit) {
     }
 }
 
-/// A protocol that declares which of its fields hold epochs (terms, ballot rounds). Its function
-/// `is_epoch` takes the names of a struct and a field. The protocol's behaviour must not change if
-/// the same number is added to every nonzero epoch. An epoch of 0 means "none" and is never
-/// shifted.
+/// Matches protocols that declare which of their fields hold epochs (terms or ballot rounds).
+/// `P::is_epoch` takes the name of a struct and the name of a field. Adding the same number to
+/// every nonzero epoch must not change the protocol's behaviour. An epoch of 0 means "none" and is
+/// never shifted.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;
 };
 
-/// Calls visit(epoch) for each field of a value that P declares to be an epoch.
+/// Calls `visit(epoch)` for each epoch in `value`. `P::is_epoch` decides which fields are epochs.
 template <class P, class T, class Visit>
 void for_each_epoch(T& value, Visit&& visit) {
     using Plain = std::remove_const_t<T>;

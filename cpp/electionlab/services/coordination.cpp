@@ -87,8 +87,8 @@ void SessionOptions::validate() const {
 // --- the tree ------------------------------------------------------------------------------------
 
 Stat Znode::stat() const {
-    // cversion counts both creations and deletions of children. The number of deletions is `creates
-    // - children`, so the sum is `2 * creates - children`.
+    // `cversion` counts both creations and deletions of children. There have been `creates`
+    // creations and `creates - children` deletions, so the sum is `2 * creates - children`.
     return {czxid, mzxid, pzxid, version, 2 * creates - children, owner, children};
 }
 
@@ -152,7 +152,8 @@ Database make_database(const std::vector<std::pair<std::string, std::string>>& p
     return db;
 }
 
-// Applies one operation to `db`. If an operation of a multi fails, the caller discards the others.
+// Applies one operation to `db`. If the operation is part of a `Multi` transaction and fails, the
+// caller discards the whole transaction.
 Code Service::apply(Database& db, SessionId session, Zxid zxid, const Op& op,
                     std::vector<Change>& changes, Reply& reply) const {
     if (op.kind == OpKind::create) {
@@ -209,8 +210,8 @@ Code Service::apply(Database& db, SessionId session, Zxid zxid, const Op& op,
     return Code::ok;
 }
 
-// Applies all operations or none, under one zxid. The result is persisted before any reply or event
-// is sent.
+// Applies the operations as one atomic transaction with a single zxid. The result is persisted
+// before any reply or watch event is sent.
 void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply) {
     const Zxid zxid = db_.zxid + 1;
     std::vector<Change> changes;
@@ -228,7 +229,8 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
         }
         db_ = std::move(after);
     }
-    // A transaction that failed or only checked versions has changed nothing, so it uses no zxid.
+    // Only a transaction that changed something gets a zxid. A transaction changes nothing if it
+    // failed or if it only checked versions.
     if (!changes.empty()) {
         db_.zxid = zxid;
         work_.persist = true;
@@ -393,8 +395,8 @@ void Service::on(NodeId client, const Connect& m) {
     restore_watches(*c, m);
 }
 
-// Returns the connection to which a request belongs, and renews the request's session. If that
-// connection is stale, this sends the client ConnectionClosed and returns null.
+// Returns the connection to which a request belongs, and renews the session. If the request came
+// over an outdated connection, sends ConnectionClosed to the client and returns null.
 Connection* Service::connection_of(NodeId client, const Call& call) {
     Connection* const c = find(call.session);
     if (c == nullptr || call.connection != c->number) {
@@ -416,8 +418,8 @@ template <class RequestType>
 void Service::on(NodeId client, const RequestType& m) {
     Connection* c = connection_of(client, m.call);
     if (c == nullptr || m.call.xid != c->taken + 1) {
-        // Drop the request, because its connection is stale, it is a duplicate, or an earlier
-        // request is missing.
+        // Drop the request if its connection is outdated or its sequence number is not the next
+        // one. In the second case, the request is a duplicate or an earlier request is missing.
         return;
     }
     c->taken = m.call.xid;
@@ -430,7 +432,8 @@ void Service::on(NodeId client, const RequestType& m) {
                 .children = {}};
     answer(*c, m, reply);
     c = find(m.call.session);
-    // The reply is ordered after the watch events that the request caused.
+    // Number the reply only now, so that the client delivers it after the watch events that the
+    // request caused.
     reply.order = c == nullptr ? 0 : ++c->sent;
     reply.zxid = db_.zxid;
     if (c != nullptr) {
@@ -630,7 +633,8 @@ void SessionClient::on(const ConnectionClosed& m) {
     }
 }
 
-// A Pong resets the read timeout only if no message is missing in either direction.
+// A Pong resets the read timeout only if the service has received all requests, and the client has
+// received all replies and watch events.
 void SessionClient::on(const Pong& m) {
     if (c_.link == ClientState::connected && m.session == c_.session &&
         m.connection == c_.connection && m.complete && m.sent == c_.received) {

@@ -3,29 +3,29 @@
 //
 // Source:      P. Hunt, M. Konar, F. P. Junqueira, B. Reed, "ZooKeeper: Wait-free Coordination for
 //              Internet-scale Systems", USENIX ATC 2010, section 2; the ZooKeeper Programmer's
-//              Guide (data model, sessions, watches); the project's server and Java client for
-//              details that these omit (bucketed expiry, 2/3 of the timeout, watches set again,
-//              cversion).
+//              Guide (data model, sessions, watches); ZooKeeper's server and Java client for
+//              further details (session expiry in ticks, the client's read timeout, restoring
+//              watches, cversion).
 // Modelled:    create, delete, exists, getData, setData, getChildren, multi; ephemeral and
 //              sequential znodes; versions; zxids; one-shot watches on data, existence and
 //              children; sessions, pings, expiry, reconnection; a transaction is durable before it
 //              is answered.
-// Left out:    The servers behind the service, and their elections. The service is one actor that
-//              is always up to date. After a restart, every session gets its full timeout again, as
-//              it would from a new leader of the ensemble. Passwords, access lists and pipelined
-//              requests are also left out.
+// Left out:    The servers behind the service, and their elections. The service is a single
+//              simulated node that is always up to date. After a restart, every session gets its
+//              full timeout again, as it would from a new ZooKeeper leader. Passwords, access lists
+//              and pipelined requests are also left out.
 // Deviations:  ZooKeeper uses TCP, but here messages may be lost, duplicated or reordered.
 //              Connections and messages are therefore numbered, and a client that notices a missing
 //              message treats the connection as silent.
 //              A client restores its watches in Connect, whereas ZooKeeper sends a separate
 //              SetWatches.
-//              A client's count of starts replaces its TCP port, so that a message from before a
-//              restart is never mistaken for a current one.
+//              A client has no TCP port, so it sends the number of times that it has started. This
+//              number identifies outdated messages from before a restart.
 //
-// A protocol that uses this service keeps a `Database` on its disk. In its memory, it keeps a
-// `ConnectionTable` (the service's volatile state) and a `Client`. The protocol needs the messages
-// below and the timers `tick`, `ping` and `silence`. The service and the client record their
-// effects in `ServiceEffects` and `ClientEffects`, and `apply_effects` performs those effects.
+// To use this service, a protocol keeps a `Database` on its disk, and a `ConnectionTable` and a
+// `Client` in its memory. The protocol must also include the messages below, and the timers `tick`,
+// `ping` and `silence`. The service and the client collect their messages and other effects in
+// `ServiceEffects` and `ClientEffects`. The protocol then calls `apply_effects` to perform them.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +44,8 @@ namespace electionlab::coordination {
 
 /// A transaction id. Transactions are numbered in order, without gaps.
 using Zxid = std::int64_t;
-/// A session's id is the zxid that created it, so no id is used twice. 0 means no session.
+/// A session's id, which is the id (zxid) of the transaction that created the session. No id is
+/// therefore used twice. 0 means no session.
 using SessionId = std::int64_t;
 
 inline constexpr std::int64_t any_version = -1;
@@ -89,11 +90,13 @@ struct Stat {
 /// Opens a new session if `session` is 0, and otherwise reconnects to that session.
 struct Connect {
     SessionId session = 0;
-    std::int64_t life = 0;        ///< how often the client has started
+    /// How many times the client's node has started. This number identifies outdated messages
+    /// from before a restart.
+    std::int64_t life = 0;
     std::int64_t connection = 0;  ///< the number of connection attempts since the client started
     Zxid last_zxid = 0;           ///< the latest zxid that the client has seen
-    /// The client's watches. The service sets each one again, or fires it if its znode has changed
-    /// in the meantime.
+    /// The watches that the client had set before it reconnected. The service restores each watch,
+    /// or fires it if its znode has changed in the meantime.
     std::vector<Watch> watches;
     EL_FIELDS(Connect, session, life, connection, last_zxid, watches)
 };
@@ -154,7 +157,7 @@ struct GetChildren {
 
 enum class OpKind : std::uint8_t { create, remove, set, check };
 
-/// One operation of a `Multi`.
+/// One operation of a `Multi` transaction.
 struct Op {
     OpKind kind = OpKind::check;
     std::string path;
@@ -184,7 +187,8 @@ struct Connected {
     std::int64_t connection = 0;
     EL_FIELDS(Connected, session, life, connection)
 };
-/// Tells a client that its session has ended. A client has no other way to learn this.
+/// Tells a client that its session has ended. A client considers its session alive until it
+/// receives this message.
 struct Expired {
     SessionId session = 0;
     EL_FIELDS(Expired, session)
@@ -202,11 +206,12 @@ struct Pong {
     std::int64_t connection = 0;
     /// Whether the service has received every request that the client sent before the ping.
     bool complete = false;
-    std::int64_t sent = 0;  ///< how many replies and events the service has sent
+    /// How many replies and watch events the service has sent on this connection.
+    std::int64_t sent = 0;
     EL_FIELDS(Pong, session, connection, complete, sent)
 };
-/// The answer to a request. Replies and watch events are numbered in one sequence, `order`, and the
-/// client passes them on to the protocol in that order.
+/// The answer to a request. `order` is a sequence number that replies share with watch events. The
+/// client delivers both to the protocol in that order.
 struct Reply {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -238,7 +243,8 @@ using ToService = std::variant<Connect, Ping, Create, Delete, SetData, Exists, G
                                Multi, CloseSession>;
 using ToClient = std::variant<Connected, Expired, ConnectionClosed, Pong, Reply, WatchEvent>;
 
-/// The message variant of a protocol that uses the service. `Own` are the protocol's own messages.
+/// The message type of a protocol that uses the coordination service. It holds the service's
+/// messages and the protocol's own messages, which are listed in `Own`.
 template <class... Own>
 using Messages = std::variant<Connect, Ping, Create, Delete, SetData, Exists, GetData, GetChildren,
                               Multi, CloseSession, Connected, Expired, ConnectionClosed, Pong,
@@ -282,8 +288,9 @@ struct SessionOptions {
     /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate() const;
 
-    /// Returns after how many ticks a silent session expires. One tick is added to the timeout,
-    /// because the first tick may come immediately after the client's last message.
+    /// Returns the number of ticks after which a silent session expires. It is the session timeout
+    /// in ticks, rounded up, plus one. The extra tick is needed because the first tick may come
+    /// immediately after the client's last message.
     [[nodiscard]] std::int64_t session_ticks() const {
         return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
     }
@@ -320,7 +327,8 @@ struct Session {
     EL_FIELDS(Session, id, client)
 };
 
-/// The service's durable state, which consists of the tree, the sessions and the last zxid.
+/// The service's durable state, which consists of the tree of znodes, the sessions and the id of
+/// the last transaction.
 struct Database {
     Zxid zxid = 0;
     SharedList<Znode> znodes;      ///< sorted by path
@@ -342,8 +350,8 @@ Database make_database(const std::vector<std::pair<std::string, std::string>>& p
 /// The service's state for one session's connection. It is lost in a crash.
 struct Connection {
     SessionId session = 0;
-    /// The number of the client's current connection, or 0 if the client has not connected since
-    /// the service started.
+    /// The sequence number of the client's current connection. It is 0 if the client has not
+    /// connected since the service started.
     std::int64_t number = 0;
     std::int64_t taken = 0;       ///< the sequence number (xid) of the last request handled
     std::int64_t sent = 0;        ///< the sequence number of the last reply or event sent
@@ -358,15 +366,15 @@ struct ConnectionTable {
     EL_FIELDS(ConnectionTable, connections)
 };
 
-/// The effects that the service requests while it handles one input.
+/// The messages, trace notes and disk write that the service requests while it handles one event.
 struct ServiceEffects {
     std::vector<std::pair<NodeId, ToClient>> sends;
     std::vector<Note> notes;
     bool persist = false;
 };
 
-/// The service's logic, which operates on its durable `Database` and its volatile
-/// `ConnectionTable`.
+/// The logic of the ZooKeeper-like service. Its state is kept separately, in a durable `Database`
+/// and a volatile `ConnectionTable`.
 class Service {
  public:
     Service(Database& database, ConnectionTable& connection_table, const SessionOptions& options,
@@ -379,8 +387,8 @@ class Service {
     void receive(NodeId client, const ToService& message);
     /// Advances one tick, and expires the sessions that have been silent for too long.
     void tick();
-    /// Creates a session that is already connected when the run starts, with the given ephemeral
-    /// znodes and watches.
+    /// Sets up a session for a client that is already connected when the simulation starts. The
+    /// session gets the given ephemeral znodes and watches.
     void admit(NodeId client, const std::vector<Op>& ephemerals, std::vector<Watch> watches);
 
  private:
@@ -425,7 +433,8 @@ class Service {
 /// between `connecting` and `connected`, and ends only when the service sends Expired.
 enum class ClientState : std::uint8_t { none, connecting, connected };
 
-/// A reply or watch event that is buffered until all earlier ones have arrived.
+/// A reply or watch event that may have arrived out of order. The client buffers it until all
+/// earlier replies and events have arrived.
 struct Early {
     std::int64_t order = 0;
     std::optional<Reply> reply;
@@ -437,10 +446,10 @@ struct Client {
     ClientState link = ClientState::none;
     SessionId session = 0;
     std::int64_t life = 0;
-    std::int64_t connection = 0;  ///< the number of the latest connection attempt
+    std::int64_t connection = 0;  ///< the sequence number of the latest connection attempt
     std::int64_t xid = 0;         ///< the sequence number of the last request on this connection
     bool waiting = false;         ///< whether the last request is still unanswered
-    /// The watch that the unanswered request asks the service to set, if any.
+    /// If the pending request sets a watch, this is that watch.
     std::optional<Watch> asked_watch;
     std::int64_t received = 0;  ///< the sequence number of the last reply or event delivered
     Zxid last_zxid = 0;
@@ -453,13 +462,14 @@ struct Client {
     [[nodiscard]] bool watches_path(std::string_view path) const;
 };
 
-/// An event that the client reports to the protocol that uses it.
+/// An event that the ZooKeeper client reports to the election protocol.
 struct ClientEvent {
     enum class Kind : std::uint8_t {
-        opened,        ///< a new session was opened
-        reconnected,   ///< the client has reconnected to the same session
-        disconnected,  ///< the connection is lost, so the outcome of any pending request is unknown
-        expired,       ///< the session has ended, and its ephemeral znodes are deleted
+        opened,       ///< a new session was opened
+        reconnected,  ///< the client has reconnected to the same session
+        /// The connection is lost, so the outcome of any pending request is unknown.
+        disconnected,
+        expired,  ///< the session has ended, and its ephemeral znodes are deleted
         reply,
         event,
     };
@@ -472,8 +482,9 @@ struct ClientEffects {
     std::vector<ToService> sends;
     std::vector<ClientEvent> events;
     std::vector<Note> notes;
-    std::optional<TimerSpec> ping;  ///< If this has a value, the ping timer is restarted with it.
-    /// If this has a value, the timer that detects a silent service is restarted with it.
+    /// If this has a value, the client's ping timer is restarted with that timeout.
+    std::optional<TimerSpec> ping;
+    /// If this has a value, the timer that detects a silent service is restarted with that timeout.
     std::optional<TimerSpec> silence;
     bool cancel_ping = false;
     bool cancel_silence = false;
@@ -487,7 +498,8 @@ class SessionClient {
 
     /// Opens a new session. `life` is the number of times that the client has started.
     void open(std::int64_t life);
-    /// Starts the client already connected to a session that `Service::admit` created.
+    /// Puts the client directly into the connected state, with a session that `Service::admit` has
+    /// created.
     void admitted(SessionId session, std::int64_t life, Zxid last_zxid, std::vector<Watch> watches);
     /// Sends a request. The client must be `idle()`.
     void ask(Request request);
@@ -533,8 +545,9 @@ void apply_effects(ServiceEffects& work, Effects& effects) {
     }
 }
 
-/// Performs a client's effects, and sends its messages to node `service`. `Timer` must have the
-/// values `ping` and `silence`. The caller handles `work.events` itself.
+/// Performs the effects that a client has requested in `work`, and sends the client's messages to
+/// node `service`. The enumeration `Timer` must have the values `ping` and `silence`. This function
+/// ignores `work.events`, so the caller must handle those.
 template <class Timer, class Effects>
 void apply_effects(ClientEffects& work, NodeId service, Effects& effects) {
     for (const Note& note : work.notes) {

@@ -1,5 +1,5 @@
-// Defines the moment from which a holder times its lease. The choice matters because another node's
-// clock decides when the lease really expires.
+// Defines the moment from which a lease holder counts the duration of its lease. The choice matters
+// because the lease really expires by the clock of the node that granted it.
 #pragma once
 
 #include <cstdint>
@@ -7,9 +7,9 @@
 
 namespace electionlab {
 
-/// Whether a holder times its lease from sending the request or from receiving the reply. Only
-/// `sending` is safe, because the grantor may have started the lease right after the request was
-/// sent.
+/// Says whether a lease holder counts the lease's duration from sending its request or from
+/// receiving the reply. Only `sending` is safe, because the granting node may have started the
+/// lease right after the request was sent.
 enum class CountFrom : std::uint8_t { sending, receiving };
 
 }  // namespace electionlab

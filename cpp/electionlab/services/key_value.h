@@ -9,7 +9,7 @@
 //              start at a past revision. Compaction. Leases that get their full TTL again after a
 //              restart (etcd's Promote).
 // Left out:    Other comparisons and operations, values that are not numbers, users, and
-//              replication by Raft. The service is one actor, which may be down.
+//              replication by Raft. The service is a single simulated node, which may be down.
 // Deviations:  The network here may duplicate and reorder messages, which etcd's connections do
 //              not. The service therefore drops a write or watch request if it has seen a newer one
 //              from that client.
@@ -43,14 +43,15 @@ struct KeyValue {
     EL_FIELDS(KeyValue, key, value, create_revision, mod_revision, version, lease)
 };
 
-/// A put or a deletion, which happened at revision `kv.mod_revision`.
+/// A change of one key, which is either a put or a deletion. It happened at revision
+/// `kv.mod_revision`.
 struct KeyEvent {
     bool deleted = false;
     KeyValue kv;
     EL_FIELDS(KeyEvent, deleted, kv)
 };
 
-// --- messages (a reply carries the number of its request) ---------------------------------------
+// --- messages (a reply repeats the sequence number of its request) ---
 
 struct LeaseGrant {
     std::int64_t request = 0;
@@ -65,8 +66,9 @@ struct LeaseGrantReply {
 };
 struct LeaseKeepAlive {
     LeaseId lease = no_lease;
-    /// The sender's local time, which the reply echoes. etcd needs no such field, because its
-    /// stream matches replies to requests by their order.
+    /// The send time on the client's clock. The reply repeats it, so that the client knows which
+    /// request is answered. The real etcd needs no such field, because its replies arrive in the
+    /// order of the requests.
     Instant sent_at;
     EL_FIELDS(LeaseKeepAlive, lease, sent_at)
 };
@@ -87,7 +89,7 @@ struct Range {
     std::int64_t request = 0;
     std::string prefix;
     Order order = Order::first_created;
-    /// Only keys created at or before this revision are returned. With 0, there is no such limit.
+    /// If this is not 0, only keys created at or before this revision are returned.
     Revision max_create_revision = 0;
     std::int64_t limit = 0;  ///< the maximum number of keys, or 0 for all
     EL_FIELDS(Range, request, prefix, order, max_create_revision, limit)
@@ -101,7 +103,7 @@ struct RangeReply {
 
 enum class Then : std::uint8_t { put, erase };
 /// A conditional write. If the key's create revision equals `create_revision`, the transaction puts
-/// or deletes the key, and otherwise it only reads the key. A missing key has create revision 0.
+/// or deletes the key. Otherwise it only reads the key. A missing key has create revision 0.
 struct Txn {
     std::int64_t request = 0;
     std::string key;
@@ -137,8 +139,8 @@ struct WatchCancel {
 struct WatchReply {
     std::int64_t watch = 0;
     std::string key;  ///< the watched key or prefix
-    /// Whether the watch is cancelled because the events at its start revision have been compacted
-    /// away.
+    /// True if the service has cancelled the watch, because compaction has already discarded the
+    /// events at the watch's start revision.
     bool compacted = false;
     std::vector<KeyEvent> events;
     EL_FIELDS(WatchReply, watch, key, compacted, events)
@@ -163,7 +165,8 @@ struct Store {
     std::vector<KeyEvent> history;     ///< the events after revision `compacted`
     EL_FIELDS(Store, revision, compacted, last_lease, keys, leases, history)
 
-    /// The history keeps at most this many events. Older ones are compacted.
+    /// The history keeps at most this many events. Older events are discarded, which etcd calls
+    /// compaction.
     static constexpr std::size_t max_history = 128;
 
     [[nodiscard]] const KeyValue* find(std::string_view key) const;
@@ -189,7 +192,7 @@ struct Watch {
     std::int64_t watch = 0;
     std::string key;
     bool prefix = false;
-    std::int64_t request = 0;  ///< the number of the request that created the watch
+    std::int64_t request = 0;  ///< The sequence number of the request that created the watch.
     Revision next = 0;         ///< the first revision not yet reported to the client
     EL_FIELDS(Watch, client, watch, key, prefix, request, next)
 };
@@ -200,35 +203,37 @@ struct Expiry {
 };
 struct Connection {
     NodeId client = no_node;
-    std::int64_t newest = 0;  ///< the number of the client's newest write request
+    /// The highest sequence number among the write requests received from this client.
+    std::int64_t newest = 0;
     EL_FIELDS(Connection, client, newest)
 };
 
 /// The service's volatile state, which is lost in a crash.
 struct Service {
-    /// The local time at which the service started. The periodic checks for expired leases are
-    /// timed from this moment.
+    /// The time at which the service started, on its own clock. The service checks for expired
+    /// leases at regular intervals from this time on.
     Instant started;
     std::vector<Watch> watches;
     std::vector<Expiry> expiries;
     std::vector<Connection> connections;
     EL_FIELDS(Service, started, watches, expiries, connections)
 
-    /// Returns whether the request is the client's newest so far, and if so records its number.
+    /// Accepts a request only if its sequence number is higher than all earlier ones from this
+    /// client. Records the number of an accepted request.
     bool accept_request(NodeId client, std::int64_t request);
-    /// Sets the time at which the lease expires unless it is renewed again.
+    /// Sets the lease's expiry time to `ends`.
     void renew(LeaseId id, Instant ends);
     void drop(LeaseId id);
     /// Gives every lease its full TTL plus `extend`, as etcd does when a server becomes leader.
     void promote(const Store& store, Instant now, Duration extend);
     /// Returns the leases that have expired by `now`.
     [[nodiscard]] std::vector<LeaseId> expired(Instant now) const;
-    /// Returns when the service's periodic check, which runs every `interval`, will next find an
-    /// expired lease. Returns `never` if there are no leases.
+    /// The service checks for expired leases every `interval`. Returns the time of the first check
+    /// that will find an expired lease, or `never` if there are no leases.
     [[nodiscard]] Instant next_poll(Duration interval) const;
 
-    /// Creates a watch, and sends the client the events since the watch's start revision. Does
-    /// nothing if the client already has a newer watch with the same id.
+    /// Creates a watch, and sends the client all events since the watch's start revision. Does
+    /// nothing if a newer request from this client has already created a watch with the same id.
     template <class Effects>
     void watch(const Store& store, NodeId client, const WatchCreate& asked, Effects& effects) {
         if (!replace_watch(client, asked)) {
@@ -243,7 +248,7 @@ struct Service {
         notify(store, watches.back(), effects);
     }
     void cancel(NodeId client, std::int64_t watch);
-    /// For every watch, sends its client the events that have not been reported yet.
+    /// Sends the owner of each watch all matching events that it has not been sent yet.
     template <class Effects>
     void notify(const Store& store, Effects& effects) {
         for (Watch& watch : watches) {
@@ -252,8 +257,8 @@ struct Service {
     }
 
  private:
-    /// Cancels the watch that `asked` replaces. Returns false, and cancels nothing, if the existing
-    /// watch is newer.
+    /// Cancels the client's existing watch with the same id as `asked`, and returns true. If the
+    /// existing watch came from a newer request, keeps that watch and returns false.
     bool replace_watch(NodeId client, const WatchCreate& asked);
     template <class Effects>
     static void notify(const Store& store, Watch& watch, Effects& effects) {
@@ -269,8 +274,8 @@ struct Service {
     }
 };
 
-/// Returns the first poll at or after `at`, if polls start at `first` and repeat every `interval`.
-/// With an interval of 0, returns `at`.
+/// Returns the time of the first periodic poll at or after `at`. Polls start at `first` and repeat
+/// every `interval`. If the interval is 0, returns `at`.
 Instant poll_at_or_after(Instant first, Duration interval, Instant at);
 
 }  // namespace electionlab::kv

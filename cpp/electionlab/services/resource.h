@@ -1,10 +1,10 @@
-// A shared resource that leaders write to, such as storage, a scheduler's job list or a primary's
-// log. The resource makes split brain visible, because two leaders do the same work twice or
-// overwrite each other's results.
+// A shared resource that leaders write to, such as a storage system, a scheduler's job list or a
+// primary's log. The resource shows the damage of split brain, in which two leaders do the same
+// work twice or overwrite each other's results.
 //
-// Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, for writes that a lease must
-//              cover; Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers,
-//              checked by the resource: what is now called a fencing token.
+// Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, describe writes that require a
+//              lease. Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, describes
+//              sequencers that the resource checks. They are now called fencing tokens.
 // Modelled:    A leader takes over the resource, learns the next job, works on it for a while and
 //              writes the result. The resource may refuse stale tokens, or writes from a leader
 //              that has been replaced.
@@ -27,11 +27,11 @@ namespace electionlab {
 /// The check that the resource makes before it accepts a request.
 enum class Fencing : std::uint8_t {
     none,  ///< no check, so every request is accepted
-    /// The request's fencing token, which is the leader's epoch, must be at least the highest token
-    /// seen so far.
+    /// The resource refuses a request if its fencing token is lower than the highest token seen so
+    /// far. The fencing token is the leader's epoch.
     token,
-    /// The resource numbers each takeover by a new leader, and a write must carry the latest
-    /// number.
+    /// Each new leader first takes over the resource and gets the next takeover number. The
+    /// resource refuses writes that do not carry the latest takeover number.
     takeover,
 };
 
@@ -73,13 +73,15 @@ struct WorkOptions {
 // --- messages between leaders and the resource ---
 
 struct TakeOver {
-    Epoch token = 0;  ///< the leader's epoch
+    Epoch token = 0;  ///< The fencing token, which is the leader's epoch.
     EL_FIELDS(TakeOver, token)
 };
 struct TakeOverReply {
     Epoch token = 0;
     bool accepted = false;
-    std::int64_t takeover = 0;  ///< the number that the resource gave to this takeover
+    /// The sequence number that the resource gave to this takeover. The leader includes it in every
+    /// write.
+    std::int64_t takeover = 0;
     std::int64_t next_job = 0;
     EL_FIELDS(TakeOverReply, token, accepted, takeover, next_job)
 };
@@ -101,21 +103,24 @@ struct WriteReply {
 struct Resource {
     Fencing fencing = Fencing::token;
     Epoch highest_token = 0;
-    NodeId owner = no_node;  ///< the node that took over last
+    NodeId owner = no_node;  ///< The leader that most recently took over the resource.
     Epoch owner_token = 0;
-    /// The number of takeovers so far, which also identifies the latest takeover.
+    /// How many times a new leader has taken over the resource. This count is also the sequence
+    /// number of the latest takeover.
     std::int64_t takeovers = 0;
     std::int64_t next_job = 1;  ///< the first job that no leader has done
     std::int64_t accepted = 0;  ///< the number of accepted writes
     std::int64_t refused = 0;   ///< the number of refused writes and takeovers
-    /// The number of accepted writes that came from a leader that had already been replaced.
+    /// The number of writes that the resource accepted from an old leader after a new leader had
+    /// taken over.
     std::int64_t stale = 0;
-    /// The number of accepted writes for a job that had already been done under another takeover.
+    /// The number of accepted writes that repeated a job. Such a job had already been done under a
+    /// different leadership.
     std::int64_t repeated = 0;
     /// The number of accepted writes whose fencing token was below the highest token seen.
     std::int64_t lower_tokens = 0;
-    /// For each recent job, the number of the takeover under which the job was done. The latest job
-    /// comes first.
+    /// Records who did each recent job, starting with the latest job. Each entry is the number that
+    /// the writing leader got when it took over the resource.
     std::vector<std::int64_t> done_by;
 
     EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,
@@ -128,15 +133,16 @@ struct Resource {
     static constexpr std::size_t remembered_jobs = 8;
 };
 
-/// The state of a member's worker, which does jobs while the member leads.
+/// The state of a member's worker. While the member is the leader, its worker does jobs and writes
+/// the results to the shared resource.
 struct Work {
     bool leads = false;
     /// Whether the resource has refused one of the worker's requests since the node last became
     /// leader.
     bool fenced = false;
-    Epoch token = 0;  ///< the node's epoch when it became leader
-    /// The number that the resource gave to this leader's takeover, or 0 until the resource has
-    /// answered.
+    Epoch token = 0;  ///< The fencing token, which is the epoch in which the node became leader.
+    /// The sequence number that this leader got when it took over the resource. It is 0 until the
+    /// resource has answered.
     std::int64_t takeover = 0;
     std::int64_t job = 0;      ///< the current or next job
     std::int64_t written = 0;  ///< how many writes the worker has sent

@@ -17,23 +17,24 @@
 namespace electionlab {
 namespace {
 
-/// The workload's part of a node's disk. Only the node that acts as the shared resource uses it.
+/// The fields that the workload adds to a node's disk. Only the node that acts as the shared
+/// resource uses them.
 struct OwnDisk {
     std::optional<Resource> resource;
     EL_FIELDS(OwnDisk, resource)
 };
-/// The workload's part of a member's memory.
+/// The fields that the workload adds to a member's memory.
 struct OwnMemory {
-    View view;  ///< the node's role, leader and epoch in the wrapped election
+    View view;  ///< The node's role, leader and epoch, as the election protocol reports them.
     Work work;
     EL_FIELDS(OwnMemory, view, work)
 };
-/// A message between a leader and the resource. The variant holds `monostate` if the message
-/// belongs to the election instead.
+/// A message between a leader and the shared resource. For a message of the election protocol, this
+/// variant is empty (`monostate`).
 using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
 
-/// Describes a value that consists of two parts. One is the election's disk, memory or message, and
-/// the other is the workload's counterpart, of type `Own`.
+/// The `ValueType` of a disk, memory or message that has two parts. One part belongs to the
+/// election protocol. The other part belongs to the workload, and has the type `Own`.
 template <class Own>
 class CombinedType : public ValueType {
  public:
@@ -97,7 +98,8 @@ class CombinedType : public ValueType {
     std::size_t own_at_;
 };
 
-/// Calls `visit(message)` if the message belongs to the workload rather than to the election.
+/// Calls `visit(message)` for a workload message. Does nothing for a message of the election
+/// protocol.
 template <class Visit>
 void visit_own(const OwnMessage& message, const Visit& visit) {
     std::visit(
@@ -109,14 +111,15 @@ void visit_own(const OwnMessage& message, const Visit& visit) {
         message);
 }
 
-/// The type of a message, which belongs either to the election or to the workload.
+/// The `ValueType` of the combined protocol's messages. Each message belongs either to the election
+/// protocol or to the workload.
 class MessageType final : public CombinedType<OwnMessage> {
  public:
     MessageType(const ValueType& election, std::size_t kinds)
         : CombinedType(election, false), election_kinds_(kinds) {}
 
-    /// Returns the number that identifies the kind of a workload message. The workload's kinds are
-    /// numbered after those of the election.
+    /// Returns the index of a workload message's kind. In the list of all message kinds, those of
+    /// the workload follow those of the election protocol.
     [[nodiscard]] std::size_t kind(const OwnMessage& message) const {
         return election_kinds_ + message.index() - 1;
     }
@@ -148,8 +151,8 @@ struct OptionsWithWorkload {
     WorkOptions work;
 };
 
-/// Collects the effects of a node with a workload. The election's handlers write into a second
-/// buffer, which is then copied into this one.
+/// The effect buffer of a protocol with a workload. The handlers of the election protocol write
+/// into a separate buffer, and `copy_election_effects` copies their effects into this buffer.
 class EffectsWithWorkload final : public EffectBuffer {
  public:
     EffectsWithWorkload(const AnyProtocol& protocol, const MessageType& message)
@@ -192,16 +195,16 @@ class EffectsWithWorkload final : public EffectBuffer {
     std::unique_ptr<EffectBuffer> election_;
 };
 
-// These members live in a base class of `WithWorkload`, so that they are constructed before its
-// other base, `AnyProtocol`, refers to them.
+// This struct is the first base class of `WithWorkload`. The second base class, `AnyProtocol`,
+// refers to these members, so they must be constructed first.
 struct Types {
     explicit Types(const AnyProtocol& election)
         : disks(election.disk_type(), true),
           memories(election.memory_type(), false),
           messages(election.message_type(), election.describe().messages.size()) {}
 
-    // The workload's part comes first in a disk and last in a memory. The election's disk and
-    // memory are therefore adjacent, as the election's handlers expect.
+    // The workload's fields come first in the disk and last in the memory. The election protocol's
+    // disk and memory are therefore adjacent, as its handlers expect.
     CombinedType<OwnDisk> disks;
     CombinedType<OwnMemory> memories;
     MessageType messages;
@@ -237,7 +240,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return kinds;
     }
 
-    // --- options: the election's, followed by the workload's ---
+    // --- options (those of the election protocol, then those of the workload) ---
 
     std::shared_ptr<const void> read_options(const Value& given, NodeId nodes) const override {
         Reader all(given, "");
@@ -276,7 +279,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return election_.write_rules(of(options).election.get());
     }
 
-    // --- inputs ---
+    // --- event handlers ---
 
     ContextBase& make_context(void* at, const void* options,
                               const ContextBase& base) const override {
@@ -358,7 +361,7 @@ class WithWorkload final : private Types, public AnyProtocol {
                    CommandTraits<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>::make(
                        all[kind].name, fields));
     }
-    /// Sets a field of the election's state. The workload's own fields cannot be set.
+    /// Sets a field in the state of the election protocol. The workload's own fields cannot be set.
     bool set_field(void* state, const ContextBase& base, std::string_view name,
                    const Value& value) const override {
         bool found = false;
@@ -378,7 +381,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return {Role::service, no_node, resource ? resource->highest_token : 0};
     }
 
-    // --- invariants: the election's, followed by two of the resource ---
+    // --- invariants (those of the election protocol, then two about the resource) ---
 
     std::uint64_t broken_invariants(const void* published, const View& before, const void* disk,
                                     const View& view_after) const override {
@@ -494,8 +497,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         return view(state, context);
     }
 
-    // Calls `use` with a context for the wrapped election. That context does not count the resource
-    // as an actor.
+    // Calls `use` with a context for the wrapped election protocol. That protocol does not know
+    // about the shared resource, so `actors` (the number of members and services) is one lower.
     template <class Use>
     void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];
@@ -504,8 +507,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         use(election_.make_context(at, context.options.election.get(), base));
     }
 
-    // Runs one of the election's handlers on the election's part of the state, and copies the
-    // handler's effects into `effects`.
+    // Runs a handler of the wrapped election protocol on that protocol's part of the state. Then
+    // copies the handler's effects into `effects`.
     template <class Handler>
     void run_election(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
                       const Handler& handler) const {
@@ -530,9 +533,10 @@ class WithWorkload final : private Types, public AnyProtocol {
         return finish_input(state, in(base), effects);
     }
 
-    // --- the worker ---
+    // --- the worker, which does jobs while its node is the leader ---
 
-    // Starts or stops the worker if the node has gained or lost the leadership.
+    // Starts the worker if the node has become leader, and stops it if the node has lost the
+    // leadership. With the option `keeps_working`, a former leader's worker may continue.
     void update_worker(OwnMemory& own, const WithWorkloadContext& context,
                        EffectsWithWorkload& effects) const {
         Work& work = own.work;

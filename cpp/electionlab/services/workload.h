@@ -1,13 +1,14 @@
 // Adds a workload to a protocol, so that its leaders do jobs and write the results to a shared
 // resource.
 //
-// The wrapped protocol gets one more actor, the resource, and a worker in every member. The worker
-// sees only its own node's view of the election. When the node becomes leader, the worker takes
-// over the resource, does one job after another, and writes each result. The worker checks that the
-// node leads before it starts a job and before it writes. No real program can check more than that,
-// so a node that was paused, or has not yet heard of a new leader, still writes.
+// The workload adds one simulated node, the shared resource, and gives every member a worker. A
+// worker knows only whether its own node believes that it is the leader. When the node becomes
+// leader, the worker takes over the resource, does one job after another, and writes each result.
+// The worker checks its node's leadership before it starts a job and before it writes. No real
+// program can check more than that. A replaced leader therefore still writes if it was paused or
+// has not yet heard of the new leader.
 //
-// All invariants and properties of the election are still checked.
+// All invariants and properties of the election protocol are still checked.
 #pragma once
 
 #include <memory>
