@@ -55,8 +55,8 @@ void Bully::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// A restarted node does not know the leader, so it starts an election. It takes over if it is the
-// highest live node.
+// A restarted node does not know the leader, so it starts an election. The node becomes leader if
+// it has the highest id of all live nodes.
 void Bully::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.note("[restarts_and_starts_election] has restarted, so it starts an election");
     hold_election(s, ctx, no_node, effects);
@@ -188,8 +188,8 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effe
                 from);
             effects.send(from, Coordinator{});
         }
-        // Only a leader corrects a lower node that claims to lead. Any other node ignores the
-        // heartbeat.
+        // The heartbeat comes from a node with a lower id, so this node does not follow the sender.
+        // Only a leader replies to such a heartbeat.
         return;
     }
     if (keeps_current_leader(s, ctx, from)) {
@@ -206,8 +206,8 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effe
     }
 }
 
-// The leader counts the Join answers to each heartbeat, to check that it still has enough
-// followers.
+// Followers answer each heartbeat with Join. The leader counts these answers to check that it still
+// has enough followers.
 void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& effects) {
     std::vector<NodeId>& followers = s.memory.followers;
     const auto place = std::ranges::lower_bound(followers, from);
@@ -223,9 +223,9 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& 
     }
 }
 
-// Returns whether the node refuses to follow `from` because it already follows another leader. This
-// applies only with `minimum_nodes`, where a follower must not count towards the quorums of two
-// leaders at once.
+// Returns whether the node refuses to follow `from` because it already follows another leader. A
+// node refuses only if the option `minimum_nodes` is above 1. Leaders then need a quorum, and a
+// follower must not count towards two quorums at once.
 bool Bully::keeps_current_leader(const State& s, const Context& ctx, NodeId from) {
     const NodeId leader = s.memory.leader;
     return ctx.options.minimum_nodes > 1 && s.memory.phase == Phase::idle && leader != no_node &&

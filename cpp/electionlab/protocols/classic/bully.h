@@ -1,19 +1,21 @@
-// Bully election: the highest live node becomes leader and tells all lower nodes.
+// Bully election: the live node with the highest id becomes leader, and announces this to all nodes
+// with lower ids.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
 //              on Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
 //              Distributed Systems, section 6.5 / 5.4.1).
-// Modelled:    ELECTION to higher nodes, OK, and COORDINATOR to lower nodes, with timeouts for OK
-//              and COORDINATOR. A node runs one election at a time. A recovered node takes over if
-//              it is the highest. Followers detect a crash when the leader's heartbeats time out.
+// Modelled:    A node sends ELECTION to all higher nodes, and they answer OK. The winner sends
+//              COORDINATOR to all lower nodes. The waits for OK and for COORDINATOR have timeouts.
+//              A node runs one election at a time. A recovered node takes over if it is the
+//              highest. Followers detect a crash when the leader's heartbeats time out.
 // Left out:    The 1982 paper's node states, its task reorganisation and group numbers.
-// Deviations:  ELECTION names the missing leader. A receiver starts its own election only if it
-//              follows that leader and has not just heard its announcement. Other receivers only
-//              answer OK, and a leader also sends COORDINATOR. Otherwise every late ELECTION would
-//              start the elections again.
-//              With `minimum_nodes` (Elasticsearch before version 7, not the paper), a node that
-//              announces itself leads only while enough nodes have joined it. A node does not join
-//              another while it still hears from its leader.
+// Deviations:  ELECTION names the missing leader. A receiver that follows this leader starts its
+//              own election, unless the leader has just announced itself again. Other receivers
+//              only answer OK, and a leader also sends COORDINATOR. Without this rule, every late
+//              ELECTION would start the elections again.
+//              The option `minimum_nodes` comes from Elasticsearch before version 7, not from the
+//              paper. With it, a node leads only while enough nodes have joined it. A node does not
+//              join a new leader while it still hears from its current one.
 //              A heartbeat from a higher node counts as COORDINATOR, so a node that missed the
 //              announcement still learns who leads. A leader answers a heartbeat from a lower node
 //              with COORDINATOR.
@@ -38,9 +40,14 @@ namespace electionlab {
 
 /// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class BullyMutation : std::uint8_t {
-    asks_lower_nodes,   ///< bug: sends ELECTION to lower nodes, and an OK makes it leader
-    no_second_timeout,  ///< bug: waits forever for COORDINATOR after an OK
-    no_dedupe,          ///< bug: every ELECTION starts an election, even while one is running
+    /// Bug: a node sends ELECTION to the lower nodes instead of the higher ones, and becomes leader
+    /// when one of them answers OK.
+    asks_lower_nodes,
+    /// Bug: after receiving an OK, a node waits for COORDINATOR without a timeout.
+    no_second_timeout,
+    /// Bug: a node starts a new election for every ELECTION message that it receives, even if it is
+    /// already running one.
+    no_dedupe,
 };
 
 struct BullyOptions {
@@ -83,7 +90,8 @@ struct Bully {
     // --- messages ---
     /// Starts an election. A node sends it to every higher node.
     struct Election {
-        /// The leader that the sender stopped hearing from, or `no_node` after a start or restart.
+        /// The leader that the sender stopped hearing from. It is `no_node` if the election has
+        /// another cause, such as a start or restart of the sender.
         NodeId missed = no_node;
         EL_FIELDS(Election, missed)
     };
@@ -91,8 +99,8 @@ struct Bully {
     struct Ok {
         EL_FIELDS(Ok)
     };
-    /// Announces the sender as leader. It goes to every lower node, and again to a node that missed
-    /// the announcement.
+    /// Announces the sender as leader. The leader sends this message to every lower node, and
+    /// resends it to any node that missed the announcement.
     struct Coordinator {
         EL_FIELDS(Coordinator)
     };
@@ -100,7 +108,8 @@ struct Bully {
     struct Heartbeat {
         EL_FIELDS(Heartbeat)
     };
-    /// With `minimum_nodes`, a node sends this answer when it accepts a COORDINATOR or a heartbeat.
+    /// Tells a leader that the sender follows it. If the option `minimum_nodes` is above 1, a node
+    /// sends Join whenever it accepts a COORDINATOR or a heartbeat.
     struct Join {
         EL_FIELDS(Join)
     };
@@ -117,12 +126,12 @@ struct Bully {
         /// The phase of the election that this node has started, or `idle` if it is not running
         /// one.
         Phase phase = Phase::idle;
-        /// The leader whose silence started this node's election. If that leader reappears, this
-        /// field keeps its id until its next heartbeat, so that late ELECTION messages about that
-        /// leader start no new election.
+        /// The leader whose silence made this node start an election. If that leader announces
+        /// itself again, the field is cleared only at the leader's next heartbeat. Until then, late
+        /// ELECTION messages about that leader do not start a new election.
         NodeId missed = no_node;
-        /// With `minimum_nodes`, the nodes that have sent Join since the last heartbeat, in
-        /// ascending order.
+        /// The nodes that have sent Join since the last heartbeat, in ascending order. The list is
+        /// used only if the option `minimum_nodes` is above 1.
         std::vector<NodeId> followers;
         EL_FIELDS(Memory, leader, phase, missed, followers)
     };

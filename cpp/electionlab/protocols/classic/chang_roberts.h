@@ -1,17 +1,17 @@
 // Chang and Roberts' election: a node forwards only ids greater than its own, so only the greatest
-// id travels all the way around the ring. Its owner becomes leader.
+// id travels all the way around the ring. The node with that id becomes leader.
 //
 // Source:      E. Chang and R. Roberts, "An Improved Algorithm for Decentralized Extrema-Finding
 //              in Circular Configurations of Processes", CACM 22(5), 1979, pages 281-283; in the
 //              form of G. Coulouris et al., Distributed Systems, section 15.3 (5th ed.).
-// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators; discarding
-//              smaller ids; the winner's announcement, a separate message that circles the ring
-//              once.
+// Modelled:    The ring is unidirectional, and the ids may be in any order. Any set of nodes may
+//              start the election. A node discards ids smaller than its own. The winner announces
+//              itself with a separate message that circles the ring once.
 // Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
 //              unnoticed.
-// Deviations:  None known from the textbook, which also covers nodes that are not initiators. Such
-//              a node replaces a smaller id with its own. Once it has forwarded a greater id, it is
-//              a participant and never sends its own.
+// Deviations:  None known. As in the textbook, a node that did not start the election replaces the
+//              first smaller id that it receives with its own id. If the node has already forwarded
+//              a greater id, it never sends its own.
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Messages may have any delay and order. If a crash or a lost message
 //              destroys the greatest id, nobody is elected.
@@ -39,7 +39,7 @@ struct ChangRoberts {
         NodeId id = no_node;
         EL_FIELDS(Election, id)
     };
-    /// Announces the winner. It circles the ring once and stops at the winner.
+    /// Announces the winner. The message circles the ring once and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -52,7 +52,9 @@ struct ChangRoberts {
     };
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
-        bool takes_part = false;  ///< whether the node has sent its id or forwarded a greater one
+        /// Whether the node has joined the election, by sending its own id or by forwarding a
+        /// greater id.
+        bool takes_part = false;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, takes_part, leader)
     };

@@ -12,8 +12,8 @@
 namespace electionlab {
 namespace {
 
-/// Returns the distance in edges from node `from` to every node. An unreachable node gets the
-/// distance `nodes`.
+/// Returns the length of the shortest path from node `from` to each node, counted in edges. An
+/// unreachable node gets the value `nodes`, which is longer than any real path.
 std::vector<NodeId> distances(const FloodMaxOptions& options, NodeId from, NodeId nodes) {
     std::vector<std::vector<NodeId>> adjacent(nodes + std::size_t{1});
     for (const Edge& edge : options.edges) {
@@ -35,8 +35,8 @@ std::vector<NodeId> distances(const FloodMaxOptions& options, NodeId from, NodeI
     return distance;
 }
 
-/// Returns the option `columns`, or if that is 0, the width of the smallest square grid that holds
-/// all nodes.
+/// Returns the number of columns in the grid, which the option `columns` sets. If the option is 0,
+/// returns the width of the smallest square grid that holds all nodes.
 NodeId grid_columns(const FloodMaxOptions& options, NodeId nodes) {
     NodeId columns = options.columns;
     if (columns == 0) {
@@ -200,8 +200,8 @@ void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {
     begin(s, ctx, effects);
 }
 
-// The book does not cover crashes. A restarted node has lost its state, so it starts again from
-// round 1.
+// Lynch's description of FloodMax does not cover crashes. A restarted node has lost its state, so
+// it starts again from round 1.
 void FloodMax::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.note("[restarts_without_state] has restarted with no state");
     begin(s, ctx, effects);

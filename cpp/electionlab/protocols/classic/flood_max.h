@@ -1,24 +1,25 @@
 // FloodMax: in each round, every node of a connected graph tells its neighbours the greatest id it
 // knows. The number of rounds is the graph's diameter.
 //
-// Source:      N. A. Lynch, Distributed Algorithms, 1996, section 4.1: FloodMax, and OptFloodMax,
-//              which sends in a round only what it learned in the one before.
-// Modelled:    Both, on a ring, line, star, complete graph, grid, or any list of edges.
+// Source:      N. A. Lynch, Distributed Algorithms, 1996, section 4.1 (FloodMax and OptFloodMax).
+//              In OptFloodMax, a node sends an id only if it learned that id in the previous round.
+// Modelled:    Both algorithms, as the variants `plain` and `optimised`. The graph is a ring, a
+//              line, a star, a complete graph, a grid, or any list of edges.
 // Left out:    One-way edges. Failure detection. The only election runs at startup, so a leader's
 //              crash goes unnoticed.
-// Deviations:  The source assumes synchronous rounds, whereas here each node keeps its own.
+// Deviations:  The source assumes synchronous rounds, whereas here each node counts its own rounds.
 //              `plain` needs no clock and works with any delay, because a round ends when a message
 //              has arrived from every neighbour.
-//              `optimised` sends nothing unless there is news. Only a clock can detect silence, so
-//              a round lasts `round_ms`.
+//              With `optimised`, a node stays silent unless it has learned a greater id. Its
+//              neighbours cannot wait for its message, so a timer ends each round after `round_ms`.
 // Assumptions: No message is lost or duplicated, no node crashes, and the diameter or an upper
 //              bound is known. `plain` needs all nodes to be up before the first message arrives,
-//              and allows any delay and order. `optimised` may elect several leaders unless all
-//              nodes start together, clocks run at the same rate, and delays are shorter than a
-//              round.
-// Cost:        `plain` sends exactly diameter x 2 edges, and `optimised` at most that. With
-//              `optimised`, a node of degree d sends d messages in the first round and after each
-//              round in which it learns of a greater id.
+//              and allows any delay and order. `optimised` needs all nodes to start together, all
+//              clocks to run at the same rate, and delays that are shorter than a round. Otherwise
+//              it may elect several leaders.
+// Cost:        `plain` sends two messages per edge in each round, and `optimised` at most that
+//              many. With `optimised`, a node of degree d sends d messages in the first round and
+//              after each round in which it learns of a greater id.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/flood_max/
 #pragma once
@@ -83,8 +84,8 @@ struct FloodMaxOptions {
 
     /// Returns the neighbours of `node` in ascending order.
     [[nodiscard]] std::vector<NodeId> neighbours(NodeId node, NodeId members) const;
-    /// Returns the number of rounds, which is the option `diameter` if it is set, and otherwise the
-    /// graph's true diameter.
+    /// Returns the number of rounds. This is the option `diameter`, or the graph's true diameter if
+    /// the option is 0.
     [[nodiscard]] NodeId rounds(NodeId members) const;
 
     /// The graph's diameter as computed by `prepare`, or 0 before that call.
@@ -95,7 +96,7 @@ struct FloodMax {
     using Options = FloodMaxOptions;
 
     // --- messages ---
-    /// The greatest id that the sender knows at the beginning of this round.
+    /// Tells a neighbour the greatest id that the sender knows at the start of round `round`.
     struct Greatest {
         std::int64_t round = 0;
         NodeId id = no_node;

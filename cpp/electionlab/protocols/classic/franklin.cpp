@@ -94,9 +94,9 @@ void Franklin::next_round(State& s, const Context& ctx, Effects& effects) {
     effects.send(s.memory.predecessor, Election{ctx.self, false});
 }
 
-// Compares the node's id with the oldest queued id from each side, if both sides have sent one. One
-// comparison per received message is enough, because at least one of the two queues is empty after
-// the comparison.
+// Compares the node's id with the oldest queued id from each direction of the ring. Does nothing
+// until both queues contain an id. A comparison leaves at least one queue empty, so one comparison
+// per received message is enough.
 void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     IdList& before = s.memory.from_predecessor;
     IdList& after = s.memory.from_successor;
@@ -119,9 +119,9 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     next_round(s, ctx, effects);
 }
 
-// Makes the node passive, so that from now on it only forwards messages. The first id in each queue
-// has just been compared. Any later ids in the queues are meant for the next active node, so this
-// node forwards them.
+// Makes the node passive, which means that it has lost and only forwards messages. The node has
+// just compared its id with the first id in each queue. The remaining ids are meant for the next
+// node that still competes, so this node forwards them.
 void Franklin::become_passive(State& s, Effects& effects) {
     s.memory.part = RingPart::passive;
     for (const NodeId id : s.memory.from_predecessor.ids().subspan(1)) {

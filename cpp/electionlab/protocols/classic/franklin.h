@@ -1,21 +1,24 @@
-// Franklin's election: in each round, an active node compares its id with those of the nearest
-// active nodes on both sides. Only local maxima stay active.
+// Franklin's ring election. A node is active while it may still win. In each round, an active node
+// compares its id with the ids of the nearest active nodes on both sides. The node stays active
+// only if its id is greater than both.
 //
 // Source:      W. R. Franklin, "On an Improved Algorithm for Decentralized Extrema Finding in
 //              Circular Configurations of Processors", CACM 25(5), 1982, pages 336-337; the
 //              winner's announcement as in Chang and Roberts' (see chang_roberts.h).
-// Modelled:    Ids on a bidirectional ring, in any order; any set of initiators; passive nodes that
-//              forward every message; an announcement that circles the ring once.
+// Modelled:    The ring is bidirectional, and the ids may be in any order. Any set of nodes may
+//              start the election. A node that has lost forwards every message. The winner's
+//              announcement circles the ring once.
 // Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
 //              unnoticed.
-// Deviations:  A node that receives a message before it has joined the election joins first, so the
-//              greatest id wins no matter which nodes start.
-//              In the source, a node reads a link when it wants the next message. Here messages may
-//              arrive early, so the node queues them in order of arrival.
+// Deviations:  If a message reaches a node that has not joined the election, the node joins before
+//              it handles the message. The greatest id therefore wins no matter which nodes start.
+//              In the paper, a node reads from a link only when it needs the next message. Here
+//              messages may arrive early, so the node queues them in order of arrival.
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Links may have any delay but deliver in order (link option `fifo`). If
 //              messages are reordered, a node may compare its id with one from another round. The
-//              greatest id still wins, but the order of ids no longer determines the rounds.
+//              greatest id still wins, but the rounds then depend on the delays as well as on the
+//              order of the ids.
 // Cost:        For n >= 2 nodes, each round takes exactly 2n ELECTION messages. There are at most
 //              floor(lg n) + 1 rounds, because at most half of the active nodes can be local
 //              maxima. ELECTED adds n messages, so the total is at most 2n floor(lg n) + 3n.
@@ -45,7 +48,7 @@ struct Franklin {
         bool clockwise = false;
         EL_FIELDS(Election, id, clockwise)
     };
-    /// Announces the winner. It circles the ring once, clockwise, and stops at the winner.
+    /// Announces the winner. The message circles the ring once, clockwise, and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)

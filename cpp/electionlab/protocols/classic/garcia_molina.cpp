@@ -37,7 +37,8 @@ View GarciaMolina::view(const State& s, const Context& ctx) {
             m.status == Status::normal ? m.coordinator : no_node, 0};
 }
 
-// With an initial leader, every node starts as if it had just received Ready from that leader.
+// If the run has an initial leader, every node starts as if that leader had just won an election
+// and sent its final Ready message.
 void GarciaMolina::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
         return recovery(s, ctx, effects);
@@ -88,7 +89,8 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const AreYouNor
     }
 }
 
-// Halt stops the node's current activity, whether that is a task or its own election.
+// A node that receives Halt stops its current activity, which is either its normal work or its own
+// election.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, Effects& effects) {
     effects.note("[is_halted] is halted by node {sender:node}", from);
     stop_loop(s, effects);
@@ -98,7 +100,8 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, 
     set_idle_timer(s, ctx, effects);
 }
 
-// A node accepts a new coordinator only if that coordinator was the last to halt it.
+// A node accepts the sender as its new coordinator only if the node's most recent Halt message came
+// from that sender.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const NewCoordinator& m,
                       Effects& effects) {
     if (s.memory.halted_by == from && s.memory.status == Status::election) {
@@ -182,9 +185,9 @@ void GarciaMolina::start_loop(State& s, const Context& ctx, Loop loop, Effects& 
     call_next(s, ctx, effects);
 }
 
-// Calls the next node of the current loop. `ask` visits the higher nodes in ascending order, and
-// `halt` the lower nodes in descending order. `announce` and `ready` visit the nodes in `up`, and
-// `check` visits all other nodes.
+// Sends a remote call to the next node of the current loop. The `ask` loop calls the higher nodes
+// in ascending order. The `halt` loop calls the lower nodes in descending order. The `announce` and
+// `ready` loops call the nodes that answered Halt (`up`). The `check` loop calls all other nodes.
 void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
     NodeId& to = s.memory.callee;
     switch (s.memory.loop) {
@@ -205,7 +208,8 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
             break;
         case Loop::announce:
         case Loop::ready: {
-            // Find the next lower node in `up`, because these nodes are called in descending order.
+            // Find the next lower node among those that answered Halt (`up`). These nodes are
+            // called in descending order.
             NodeId next = no_node;
             for (const NodeId node : s.memory.up) {
                 if ((to == no_node || node < to) && node > next) {
@@ -251,7 +255,8 @@ void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effe
             return set_idle_timer(s, ctx, effects);
         case Loop::probe:
             // A coordinator with a lower id cannot have won an election against this node, so it
-            // was configured as the initial leader. This node therefore starts an election.
+            // must have been configured as the initial leader. This node starts an election to take
+            // over.
             if (s.memory.coordinator < ctx.self) {
                 effects.note(
                     "[challenges_coordinator] is higher than coordinator {coordinator:node}, which "
@@ -340,8 +345,8 @@ void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& e
     }
 }
 
-// Returns whether all members that have reached at least `status` agree with each other. The
-// function `same` decides whether two members agree.
+// Returns whether the members agree with each other. Only members whose status is `status` or a
+// later one are compared. The function `same` decides whether two members agree.
 template <class Same>
 static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status status,
                   const Same& same) {
@@ -350,7 +355,8 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
         for (NodeId other = 1; m.status >= status && other <= nodes.members(); ++other) {
             const GarciaMolina::Memory& first = nodes.state(other).memory;
             if (other != node && first.status >= status) {
-                // Equality is transitive, so one comparison per node is enough.
+                // Equality is transitive, so it is enough to compare each node with the first other
+                // node that has reached `status`.
                 return same(m, first);
             }
         }
@@ -358,9 +364,9 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
     });
 }
 
-// These properties check Assertion 1 of Garcia-Molina's paper, which says that all nodes agree on
-// the coordinator and the task. The assertion holds only under the paper's assumptions, such as
-// bounded delays.
+// These properties check Assertion 1 of Garcia-Molina's paper. It says that all nodes agree on who
+// the coordinator is and on the task that the coordinator has assigned. The assertion holds only
+// under the paper's assumptions, such as bounded delays.
 std::vector<Property<GarciaMolina>> GarciaMolina::properties() {
     using Nodes = AllNodes<GarciaMolina>;
     return {

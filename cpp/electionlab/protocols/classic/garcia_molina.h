@@ -1,23 +1,26 @@
-// The Bully algorithm as Garcia-Molina published it. The winner halts all lower nodes, announces
-// itself as coordinator, and hands out the task. No node ever works for two coordinators at once.
+// The Bully algorithm as Garcia-Molina published it. The winner halts all nodes with lower ids,
+// announces itself as coordinator, and then assigns them a task. No node ever works for two
+// coordinators at once.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
 //              on Computers C-31(1), 1982, sections II and III and appendix I (the Bully Election
 //              Algorithm). Only the beginning of the paper was available. The rest, including the
 //              section numbers, is based on its widely known content.
-// Modelled:    The states Down, Election, Reorganization and Normal; the calls AreYouThere,
-//              AreYouNormal, Halt, NewCoordinator and Ready, made one at a time in the paper's
-//              order; the procedures Election, Recovery, Check and Timeout; which node halted this
-//              one; a task, which is the list of participants.
+// Modelled:    The states Down, Election, Reorganization and Normal, and the procedures Election,
+//              Recovery, Check and Timeout. A node makes the calls AreYouThere, AreYouNormal, Halt,
+//              NewCoordinator and Ready one at a time, in the paper's order. Each node remembers
+//              which node halted it. The task is just the list of participants.
 // Left out:    What the task does. Down is the state of a node that is not running.
-// Deviations:  A call is a numbered message and its answer, because handlers cannot block. A
-//              recovering node enters state Election immediately. Any call from the coordinator
-//              resets the timeout after which a node probes it.
-// Assumptions: The paper's assumptions 1 to 9. The ones that fail in practice are that every
-//              message arrives within a known time, and that nodes never pause and always answer.
-//              Nodes may crash and recover.
-// Cost:        8(n-1) messages when all start at once; 9n-16 when the highest of n crashes.
-// Weaknesses:  Takes 6(n-1) delays. A partition leaves two coordinators, even after it heals.
+// Deviations:  Handlers cannot block, so a remote call consists of a numbered message and its
+//              answer. A recovering node enters state Election immediately. A node probes its
+//              coordinator after a timeout, and any call from the coordinator restarts that
+//              timeout.
+// Assumptions: The paper's assumptions 1 to 9. They include that every message arrives within a
+//              known time, and that nodes never pause and always answer. These do not hold in
+//              practice. Nodes may crash and recover.
+// Cost:        8(n-1) messages if all n nodes start at once, and 9n-16 if the highest node crashes.
+// Weaknesses:  An election takes 6(n-1) message delays. A partition leaves two coordinators, even
+//              after it heals.
 // Scenarios:   tests/scenarios/garcia_molina/
 #pragma once
 
@@ -93,16 +96,19 @@ struct GarciaMolina {
         EL_FIELDS(Disk)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// The loop that the node is running. Each loop calls other nodes one at a time. `probe`
-    /// belongs to the paper's procedure Timeout, and `check` to its procedure Check. `ask`, `halt`,
-    /// `announce` and `ready` are the four steps of its procedure Election.
+    /// The loops in which a node calls other nodes one at a time.
+    /// - `probe` asks whether the coordinator is alive (the paper's procedure Timeout).
+    /// - `ask`, `halt`, `announce` and `ready` are the four steps of the procedure Election.
+    /// - `check` asks whether the other nodes are in state Normal (the procedure Check).
     enum class Loop : std::uint8_t { none, probe, ask, halt, announce, ready, check };
     struct Memory {
         Status status = Status::down;  ///< the node's state, S(i).s in the paper
         NodeId coordinator = no_node;  ///< the node's coordinator, S(i).c in the paper
         NodeId halted_by = no_node;    ///< the node that halted this one, S(i).h in the paper
         IdList up;                     ///< the nodes that answered Halt, S(i).Up in the paper
-        IdList task;                   ///< the task definition, S(i).d in the paper
+        /// The task that the coordinator has assigned (S(i).d in the paper). Here a task is just
+        /// the list of participating nodes.
+        IdList task;
         Loop loop = Loop::none;
         NodeId callee = no_node;  ///< the node whose answer this node is waiting for
         std::int64_t call = 0;    ///< the sequence number of the latest call

@@ -28,7 +28,8 @@ void HirschbergSinclair::on_start(State& s, const Context& ctx, Effects& effects
     }
 }
 
-// The paper does not cover crashes. A restarted node has lost its state, so it probes again.
+// The paper does not cover crashes. A restarted node has lost its state, so it starts again by
+// sending probes to both neighbours.
 void HirschbergSinclair::on_restart(State& s, const Context& ctx, Effects& effects) {
     find_neighbours(s, ctx);
     effects.note("[restarts_probing] has restarted with no state, so it probes its neighbours");
@@ -50,7 +51,8 @@ void HirschbergSinclair::on(State& s, const Context& ctx, const Election& m, Eff
                      m.id);
         effects.send(next(s, !m.clockwise), Reply{m.id, false, !m.clockwise});
     } else if (m.id == ctx.self) {
-        // Both probes circle the ring, and only the first to return makes the node leader.
+        // The node's own probe has travelled around the whole ring, so the node wins. It sent a
+        // probe in each direction, and ignores the one that returns second.
         if (s.memory.leader != ctx.self) {
             win(s, ctx, effects);
         }

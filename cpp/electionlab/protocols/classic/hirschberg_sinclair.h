@@ -4,18 +4,20 @@
 // Source:      D. S. Hirschberg and J. B. Sinclair, "Decentralized Extrema-Finding in Circular
 //              Configurations of Processors", CACM 23(11), 1980, pages 627-628; the winner's
 //              announcement as in Chang and Roberts' (see chang_roberts.h).
-// Modelled:    Ids on a bidirectional ring, in any order; any set of initiators; probes that reach
-//              1, 2, 4, ... nodes; a reply from the last node reached, or a refusal from the first
-//              greater node. A node wins if its probe travels all the way around.
+// Modelled:    The ring is bidirectional, and the ids may be in any order. Any set of nodes may
+//              start the election. A node's probes travel 1, 2, 4, ... hops. The first node with a
+//              greater id refuses a probe. If there is no such node, the last node reached approves
+//              the probe. A node wins if its probe travels all the way around.
 // Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
 //              unnoticed.
-// Deviations:  A node that receives a message before it has joined the election joins first, so the
-//              greatest id wins no matter which nodes start.
+// Deviations:  If a message reaches a node that has not joined the election, the node joins before
+//              it handles the message. The greatest id therefore wins no matter which nodes start.
 // Assumptions: No message is lost or duplicated, no node crashes, and all nodes are up before the
 //              first message arrives. Messages may have any delay and order. The number of nodes
 //              need not be known.
-// Cost:        For n >= 2 nodes, there are at most 1 + ceil(lg n) phases of fewer than 8n probes
-//              and replies each, so at most 8n (1 + ceil(lg n)) in total. The announcement adds n.
+// Cost:        For n >= 2 nodes, there are at most 1 + ceil(lg n) phases. Each phase takes fewer
+//              than 8n probes and replies, so the total is at most 8n (1 + ceil(lg n)) messages.
+//              The announcement adds n messages.
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/hirschberg_sinclair/
 #pragma once
@@ -33,7 +35,8 @@ struct HirschbergSinclair {
     using Options = TwoWayRingOptions;
 
     // --- messages ---
-    /// A probe, which asks whether one of the next `reach` nodes in its direction has a greater id.
+    /// A probe that carries a candidate's id up to `reach` hops around the ring. It finds out
+    /// whether any node on the way has a greater id.
     struct Election {
         NodeId id = no_node;
         std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
@@ -43,15 +46,15 @@ struct HirschbergSinclair {
         bool clockwise = false;
         EL_FIELDS(Election, id, hops, reach, clockwise)
     };
-    /// The answer to a probe, which travels back to node `id`. `ok` is true if the probe met no
-    /// greater id.
+    /// The answer to a probe. The answer travels back to node `id`, which started the probe. `ok`
+    /// is true if no node that the probe visited has a greater id.
     struct Reply {
         NodeId id = no_node;
         bool ok = false;
         bool clockwise = false;  ///< the reply's direction, which is opposite to the probe's
         EL_FIELDS(Reply, id, ok, clockwise)
     };
-    /// Announces the winner. It circles the ring once, clockwise, and stops at the winner.
+    /// Announces the winner. The message circles the ring once, clockwise, and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)

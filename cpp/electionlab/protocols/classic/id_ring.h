@@ -1,7 +1,8 @@
 // Options and helpers that the ring elections share.
 //
-// The papers allow the ids to be in any order around the ring, and the message cost depends on that
-// order. Here a node's id is its number, and the option `order` arranges the nodes.
+// The published algorithms allow the ids to be in any order around the ring, and the number of
+// messages depends on that order. Here a node's id is its node number, and the option `order` sets
+// the order of the nodes around the ring.
 #pragma once
 
 #include <cstddef>
@@ -40,11 +41,11 @@ struct IdRingOptions {
     /// time.
     void prepare(NodeId nodes);
 
-    /// Returns the next node clockwise. In a ring of one, that is the node itself.
+    /// Returns the next node clockwise. In a ring of one node, returns `node` itself.
     [[nodiscard]] NodeId successor(NodeId node, NodeId members) const;
     [[nodiscard]] bool initiates(NodeId node) const;
-    /// Returns the ids in clockwise order, from `order` or `shuffle`. An empty list means that they
-    /// ascend from 1.
+    /// Returns the ids in clockwise order, as set by the option `order` or `shuffle`. An empty list
+    /// means that the ids ascend from 1.
     [[nodiscard]] const std::vector<NodeId>& clockwise() const;
     /// Returns the index of `node` in `clockwise()`, which must not be empty.
     [[nodiscard]] std::size_t position(NodeId node) const;
@@ -52,15 +53,15 @@ struct IdRingOptions {
     /// The lookup tables that `prepare` builds. Each table stays empty unless the corresponding
     /// option is set.
     struct Tables {
-        std::vector<NodeId> shuffled{};  ///< the random order that `shuffle` selects
+        std::vector<NodeId> shuffled{};  ///< the ids in the random order that `shuffle` seeds
         std::vector<NodeId> position{};  ///< each node's index in `clockwise()`
-        std::vector<bool> initiates{};   ///< whether each node is an initiator
+        std::vector<bool> initiates{};   ///< for each node, whether it starts an election
     };
     Tables tables{};
 };
 
-/// Throws `InvalidArgument` unless `order` is empty or contains each id from 1 to `nodes` exactly
-/// once.
+/// Checks the option `order`, which must either be empty or contain each id from 1 to `nodes`
+/// exactly once. Throws `InvalidArgument` otherwise.
 void check_order(const std::vector<NodeId>& order, NodeId nodes);
 
 /// The options of a ring whose nodes send in both directions.
@@ -78,20 +79,21 @@ struct TwoWayRingOptions : IdRingOptions {
                "not shuffled.");
     }
 
-    /// Returns the next node counterclockwise. In a ring of one, that is the node itself.
+    /// Returns the next node counterclockwise. In a ring of one node, returns `node` itself.
     [[nodiscard]] NodeId predecessor(NodeId node, NodeId members) const;
 };
 
 /// A node's status in a ring election.
 enum class RingPart : std::uint8_t {
-    asleep,   ///< has not joined the election yet
-    active,   ///< may still win
-    passive,  ///< has lost, and only forwards messages
+    asleep,   ///< the node has not joined the election yet
+    active,   ///< the node may still win
+    passive,  ///< the node has lost, and only forwards messages
     won,
 };
 
-/// Returns the role and the leader that a node reports in a protocol without epochs. The node
-/// counts as a candidate until it knows the leader.
+/// Returns the role and the leader that node `self` reports in a ring election. The node counts as
+/// a candidate until it knows the leader. These elections have no epochs, so the reported epoch is
+/// 0.
 constexpr View ring_view(NodeId self, NodeId leader) {
     const Role role = leader == no_node ? Role::candidate
                       : leader == self  ? Role::leader
@@ -99,8 +101,8 @@ constexpr View ring_view(NodeId self, NodeId leader) {
     return {role, leader, 0};
 }
 
-/// Returns the property that only the node with the greatest id wins. This also implies that there
-/// is at most one winner.
+/// Returns a safety property which checks that only the node with the greatest id wins. The
+/// property implies that there is at most one winner.
 template <class P>
 Property<P> greatest_id_wins() {
     return {"greatest_id_wins", [](const AllNodes<P>& nodes) {

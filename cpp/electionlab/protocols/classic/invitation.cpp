@@ -66,8 +66,8 @@ View Invitation::view(const State& s, const Context& ctx) {
     return {coordinates ? Role::candidate : Role::follower, no_node, epoch};
 }
 
-// With an initial leader, every node starts as if it had just received Ready for that leader's
-// first group.
+// If the run has an initial leader, every node starts as a member of that leader's first group, as
+// if the node had just received the leader's Ready message.
 void Invitation::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
         return recovery(s, ctx, effects);
@@ -86,7 +86,8 @@ void Invitation::on_start(State& s, const Context& ctx, Effects& effects) {
 }
 
 void Invitation::on_restart(State& s, const Context& ctx, Effects& effects) {
-    // Call numbers jump ahead, so that answers to calls from before the crash are ignored.
+    // Skip the call numbers that the node may have used before the crash, so that it ignores late
+    // answers to those calls.
     s.memory.call = s.disk.counter * 1'000'000;
     recovery(s, ctx, effects);
 }
@@ -126,8 +127,8 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const AreYouThere
     effects.send(from, Answer{m.call, member});
 }
 
-// A node accepts an invitation only in state Normal. An invited coordinator forwards the invitation
-// to its members.
+// A node accepts an invitation only in state Normal. If the node was coordinating a group, it also
+// forwards the invitation to the members of that group.
 void Invitation::on(State& s, const Context& ctx, NodeId from, const Invite& m, Effects& effects) {
     if (s.memory.status == Status::normal && m.group == s.memory.group) {
         effects.note("[already_in_group] is already in this group");
@@ -235,8 +236,9 @@ void Invitation::check(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// If the check has found other coordinators, the highest coordinator merges the groups immediately.
-// A lower coordinator first waits for an invitation, and the lower its id, the longer it waits.
+// Decides what a coordinator does after it has searched for other coordinators. If it found only
+// coordinators with lower ids, it merges their groups with its own immediately. If it found a
+// higher one, it first waits for an invitation. The wait grows with the difference between the ids.
 void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.found.empty()) {
         stop_step(s, effects);
@@ -284,9 +286,12 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
 }
 
 // Implements the paper's procedure Timeout, which runs when a member has had no call from its
-// coordinator for too long. A node that accepted an invitation too late never gets Ready. Its
-// coordinator may still count it as a member, so that node forms a new group instead of asking the
-// coordinator.
+// coordinator for too long. The member normally asks the coordinator whether it is still in the
+// group.
+//
+// A node that is still waiting for Ready forms a new group instead. It may have accepted the
+// invitation too late, and then Ready never comes, although the coordinator may still count the
+// node as a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
         effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",
@@ -302,7 +307,8 @@ void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     effects.send(s.memory.group.coordinator, AreYouThere{s.memory.call, s.memory.group});
 }
 
-// Ends the current step, because all callees have answered or the step has timed out.
+// Ends the current step of the protocol. This runs when all called nodes have answered, or when the
+// step's timer fires.
 void Invitation::finish_step(State& s, const Context& ctx, Effects& effects) {
     const bool complete = s.memory.awaited.empty();
     switch (s.memory.step) {
@@ -378,9 +384,9 @@ constexpr std::array<Invariant<Invitation>, 1> Invitation::invariants() {
               }}}};
 }
 
-// This property checks Assertion 3 of Garcia-Molina's paper, which says that a group has one
-// coordinator and one task. The group number contains the coordinator, so only the task needs a
-// check.
+// This property checks Assertion 3 of Garcia-Molina's paper. It says that the members of a group
+// agree on their coordinator and on their task. A group's number contains the coordinator's id, so
+// only the task needs to be compared.
 std::vector<Property<Invitation>> Invitation::properties() {
     return {{"one_task_per_group", [](const AllNodes<Invitation>& nodes) {
                  return nodes.every_member([&](NodeId a) {
@@ -388,7 +394,8 @@ std::vector<Property<Invitation>> Invitation::properties() {
                      for (NodeId b = 1; one.status == Status::normal && b <= nodes.members(); ++b) {
                          const Memory& other = nodes.state(b).memory;
                          if (b != a && other.status == Status::normal && one.group == other.group) {
-                             // Equality is transitive, so one comparison per node is enough.
+                             // Equality is transitive, so it is enough to compare each node with
+                             // one other member of its group, the first.
                              return one.task == other.task;
                          }
                      }

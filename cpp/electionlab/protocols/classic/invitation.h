@@ -5,17 +5,18 @@
 //              on Computers C-31(1), 1982, section IV and appendix II (the Invitation Election
 //              Algorithm). Only the beginning of the paper was available. The rest is based on its
 //              widely known content and was compared with two public implementations.
-// Modelled:    The states Down, Election, Reorganization and Normal; unique group numbers, made of
-//              the coordinator's id and a durable counter; the calls AreYouCoordinator,
-//              AreYouThere, Invitation, Accept and Ready; the procedures Check, Merge (with the
-//              wait that lets higher coordinators go first), Timeout and Recovery; a task, which is
-//              the list of participants.
+// Modelled:    The states Down, Election, Reorganization and Normal. The calls AreYouCoordinator,
+//              AreYouThere, Invitation, Accept and Ready. The procedures Check, Merge, Timeout and
+//              Recovery. Before Merge, a coordinator waits so that higher coordinators can go
+//              first. A group number consists of the coordinator's id and a durable counter, so it
+//              is unique. The task is just the list of participants.
 // Left out:    What the task does. Down is the state of a node that is not running.
-// Deviations:  A call is a numbered message and its answer, because handlers cannot block. The
-//              calls of one loop are sent together, and the loop ends with the last answer or a
-//              timeout. Links may reorder, so a READY that overtakes the answer to an acceptance
-//              completes it. AreYouCoordinator names the caller's group and counts as a heartbeat
-//              in that group. A coordinator that is invited while it waits to merge does not merge.
+// Deviations:  Handlers cannot block, so a remote call consists of a numbered message and its
+//              answer. Where the paper calls nodes in a loop, a node here sends all calls at once
+//              and waits for the last answer or a timeout. Links may reorder messages, so Ready may
+//              overtake the answer to Accept. Ready then also counts as that answer.
+//              AreYouCoordinator names the caller's group and counts as a heartbeat in that group.
+//              A coordinator that is invited while it waits to merge does not merge.
 // Assumptions: Crash faults and a durable counter. Timing matters only for liveness, so messages
 //              may be late or lost and nodes may pause.
 // Cost:        2(n-1) messages per check; 5(n-1) to merge all n nodes, regardless of their groups.
@@ -69,7 +70,8 @@ struct InvitationOptions {
     }
 };
 
-/// Identifies a group. It is unique, because no coordinator uses a counter value twice.
+/// Identifies a group of nodes. Each group number is unique, because no coordinator uses a counter
+/// value twice.
 struct GroupNumber {
     std::int64_t counter = 0;
     NodeId coordinator = no_node;
@@ -83,7 +85,8 @@ struct Invitation {
     // --- messages: remote calls and their answers ---
     struct AreYouCoordinator {
         std::int64_t call = 0;
-        GroupNumber group;  ///< the caller's group, whose members treat this call as a heartbeat
+        /// The caller's group. The members of that group treat this call as a heartbeat.
+        GroupNumber group;
         EL_FIELDS(AreYouCoordinator, call, group)
     };
     /// A member asks its coordinator: "Do you still coordinate this group, and am I in it?"
@@ -122,20 +125,28 @@ struct Invitation {
         EL_FIELDS(Disk, counter)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// The step that the node is waiting to complete. `check` and `probe` belong to the paper's
-    /// procedures Check and Timeout. In `defer`, a coordinator waits before it merges groups, and
-    /// `invite` and `ready` are the two halves of the merge. In `accept`, an invited node waits for
-    /// the answer to its Accept.
+    /// The step of the protocol that a node is waiting to complete.
+    /// - `check`: a coordinator searches for other coordinators (the paper's procedure Check).
+    /// - `defer`: a coordinator waits before it merges groups.
+    /// - `invite`: a merging coordinator waits for nodes to accept its invitation.
+    /// - `ready`: a merging coordinator waits for the answers to its Ready messages.
+    /// - `accept`: an invited node waits for the answer to its Accept.
+    /// - `probe`: a member asks whether its coordinator is alive (the procedure Timeout).
     enum class Step : std::uint8_t { none, check, defer, invite, ready, accept, probe };
     struct Memory {
         Status status = Status::down;  ///< the node's state, S(i).s in the paper
         GroupNumber group;  ///< the group and its coordinator, S(i).g and S(i).c in the paper
         IdList up;          ///< the members other than the coordinator, S(i).Up in the paper
-        IdList task;        ///< the task definition, S(i).d in the paper
+        /// The task that the coordinator has assigned (S(i).d in the paper). Here a task is just
+        /// the list of participating nodes.
+        IdList task;
         Step step = Step::none;
-        std::int64_t call = 0;  ///< the sequence number that the current step's calls carry
-        IdList awaited;         ///< the nodes that have not yet answered the current call
-        IdList found;           ///< the other coordinators that the last check found
+        /// The sequence number of the current remote call. Answers with another number are ignored.
+        std::int64_t call = 0;
+        IdList awaited;  ///< the nodes that have not yet answered the current call
+        /// The other coordinators that this node found in its latest round of AreYouCoordinator
+        /// calls.
+        IdList found;
         EL_FIELDS(Memory, status, group, up, task, step, call, awaited, found)
     };
     using State = electionlab::State<Invitation>;
@@ -156,9 +167,9 @@ struct Invitation {
     static About about();
     static constexpr std::array<Invariant<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();
-    /// Encodes a group number as one integer, whose last decimal digits are the coordinator's id.
-    /// For example, in a cluster of up to 9 nodes, the third group that node 2 creates is encoded
-    /// as 32.
+    /// Encodes a group number as one integer, by appending the coordinator's id to the decimal
+    /// digits of the counter. For example, in a cluster of up to 9 nodes, the third group that node
+    /// 2 creates is encoded as 32.
     static Epoch epoch_of(const GroupNumber& group, NodeId members);
 
  private:

@@ -1,27 +1,32 @@
-// Itai and Rodeh's election: anonymous nodes draw random ids, and the greatest id leads. Nodes that
-// tie draw again.
+// Itai and Rodeh's election for a ring of anonymous nodes. Each node draws a random id, and the
+// node with the greatest id becomes leader. If several nodes tie for the greatest id, they draw
+// again.
 //
 // Source:      A. Itai and M. Rodeh, "Symmetry Breaking in Distributive Networks", FOCS 1981, pages
 //              150-158, and Information and Computation 88(1), 1990, pages 60-87; in the form of W.
 //              Fokkink and J. Pang, "Simplifying Itai-Rodeh Leader Election for Anonymous Rings",
-//              ENTCS 128(6), 2005, pages 53-68: messages of id, round, hops and a bit.
-// Modelled:    A unidirectional ring of known size; Chang and Roberts' elimination among the ids of
-//              each round; the bit that marks a duplicate id; an announcement that circles the ring
-//              once.
+//              ENTCS 128(6), 2005, pages 53-68, where a message carries an id, a round number, a
+//              hop count and a bit.
+// Modelled:    The ring is unidirectional, and its size is known. In each round, nodes discard
+//              smaller ids as in Chang and Roberts' election. A bit in the message shows whether
+//              another node drew the same id. The winner's announcement circles the ring once.
 // Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
 //              unnoticed.
-// Deviations:  A node that receives a message before it has joined the election joins first.
+// Deviations:  If a message reaches a node that has not joined the election, the node joins before
+//              it handles the message.
 //              Nodes have no names, so the announcement counts hops to tell each node where the
-//              leader is. The view converts this position to a node number for display.
-//              Node numbers are used only to wire the ring (`order`), and no rule reads them.
+//              leader is. `view` converts this position to a node number for display.
+//              Node numbers are used only to arrange the ring (`order`), and the algorithm never
+//              reads them.
 // Assumptions: No message is lost or duplicated, no node crashes, and all nodes are up before the
 //              first message arrives. Messages may have any delay and order. The ring's size is
 //              known, and several nodes may lead if `ring_size` is too small. With only one
 //              possible id nobody ever leads, because no deterministic algorithm can elect one of
 //              several identical nodes (Angluin, STOC 1980).
-// Cost:        It terminates with probability 1, but the time is unbounded. With n = 2, K possible
-//              ids and equal delays, r rounds take exactly 3 + 4 (r - 1) ELECTION messages, or 3 +
-//              4 / (K - 1) on average. In general the average is O(n log n). ELECTED adds n.
+// Cost:        The election ends with probability 1, but its duration is unbounded. On average it
+//              takes O(n log n) ELECTION messages, and ELECTED adds n.
+//              With n = 2 and equal delays, r rounds take exactly 3 + 4 (r - 1) ELECTION messages.
+//              With K possible ids, the average is then 3 + 4 / (K - 1).
 // Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/itai_rodeh/
 #pragma once
@@ -75,13 +80,14 @@ struct ItaiRodeh {
     static constexpr bool draws = true;
 
     // --- messages ---
-    /// Carries a node's random id for one election round around the ring, until a node with a
-    /// greater id discards the message.
+    /// Carries the random id that a node drew in round `round`. The message travels around the ring
+    /// until it returns or a node with a greater id discards it.
     struct Election {
         std::int64_t round = 0;
         std::int64_t id = 0;
         std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
-        bool unique = false;    ///< whether no node visited so far has drawn the same id
+        /// True until the message passes another node that drew the same id in the same round.
+        bool unique = false;
         EL_FIELDS(Election, round, id, hops, unique)
     };
     /// Announces the winner, which is `hops` steps counterclockwise from the receiver. The message
@@ -99,10 +105,11 @@ struct ItaiRodeh {
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;         ///< the current round, counted from 1
-        std::int64_t id = 0;            ///< the random id drawn for this round
-        std::uint64_t drawn = 0;        ///< how many random numbers the node has used
-        std::int64_t leader_hops = -1;  ///< counterclockwise hops to the leader, or -1 if unknown
+        std::int64_t round = 0;   ///< the current round, counted from 1
+        std::int64_t id = 0;      ///< the random id drawn for this round
+        std::uint64_t drawn = 0;  ///< how many random numbers the node has used
+        /// The distance to the leader in counterclockwise hops, or -1 if the leader is unknown.
+        std::int64_t leader_hops = -1;
         EL_FIELDS(Memory, successor, part, round, id, drawn, leader_hops)
     };
     using State = electionlab::State<ItaiRodeh>;

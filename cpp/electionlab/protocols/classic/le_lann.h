@@ -1,20 +1,22 @@
-// Le Lann's election: every id travels all the way around the ring, so every node learns which is
-// the greatest.
+// Le Lann's election: every id travels all the way around the ring, so every node learns the
+// greatest id. The node with that id becomes leader.
 //
 // Source:      G. Le Lann, "Distributed Systems - Towards a Formal Approach", Information
 //              Processing 77 (IFIP Congress), 1977, pages 155-160; as the textbooks tell it (G.
 //              Tel, Introduction to Distributed Algorithms, section 7.2).
-// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators. Each node sends
-//              its id, records and forwards the other ids, and removes its own when it returns.
+// Modelled:    The ring is unidirectional, and the ids may be in any order. Any set of nodes may
+//              start the election. Each node sends its own id, and records and forwards the other
+//              ids. A node removes its own id from the ring when that id returns.
 // Left out:    The token whose loss starts the election. Failure detection. The only election runs
 //              at startup, so a leader's crash goes unnoticed.
-// Deviations:  A node that receives an id before it has joined the election first sends its own.
+// Deviations:  A node that receives an id before it has joined the election first sends its own id.
 //              All nodes therefore see all ids and decide, no matter which nodes start. In Tel's
-//              form only initiators send ids, and the others never learn that the election is over.
-//              A node decides when it has seen all n ids, including its own. In the source it
-//              decides when its own id returns, because links deliver in order, so that id comes
-//              last. Here messages may be reordered (link option `fifo`), and n is known.
-//              The greatest id leads.
+//              version only the initiators send ids, and the other nodes never learn that the
+//              election is over.
+//              In the source, links deliver in order, so a node's own id returns last and the node
+//              decides at that moment. Here messages may be reordered (link option `fifo`), so a
+//              node knows n and decides when it has seen all n ids, including its own.
+//              The node with the greatest id leads.
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Messages may have any delay. If an id is lost, the nodes that it did not
 //              reach wait forever.
@@ -49,8 +51,8 @@ struct LeLann {
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         bool began = false;          ///< whether the node has sent its own id
-        /// The ids that the node has received so far. Its own id is included once it has travelled
-        /// around the ring.
+        /// The ids that the node has received so far. The node's own id is added only when it has
+        /// travelled around the whole ring.
         IdList collected;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, began, collected, leader)

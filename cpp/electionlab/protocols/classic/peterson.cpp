@@ -49,9 +49,9 @@ void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effe
         effects.note("[joins_with_id] joins the election and first sends its own id");
         begin(s, ctx, effects);
     }
-    // In Peterson's basic algorithm, an id that returns to its owner has won. This does not hold in
-    // the other variants, because there a losing id may travel one active node past the holder of
-    // the greatest id, and so may reach its owner.
+    // In Peterson's basic algorithm, a node wins when its own id returns to it. The other variants
+    // cannot use this rule. In those variants, a losing id may be forwarded one step beyond the
+    // node that holds the greatest id, and so may also return to its owner.
     const bool returned_id_wins = ctx.options.variant == PetersonVariant::peterson;
     if (s.memory.leader == ctx.self) {
         effects.note("[leader_discards_id] is already the leader, so it discards id {id:node}",
@@ -105,8 +105,9 @@ void Peterson::begin(State& s, const Context& ctx, Effects& effects) {
     next_phase(s, ctx.self, effects);
 }
 
-// A phase's first message carries the id of the nearest active node counterclockwise. The receiver
-// records it and sends the phase's second message.
+// Handles the first of the two messages of a phase. This message carries the id of the nearest
+// counterclockwise node that still competes. The receiver stores the id and sends the second
+// message.
 void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects& effects) {
     s.memory.neighbour_id = id;
     const NodeId sent_id =
@@ -117,8 +118,9 @@ void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects
     effects.send(s.memory.successor, Election{sent_id});
 }
 
-// A phase's second message carries the id of the second nearest active node. In Peterson's variant,
-// the message instead carries the greater id of the two nearest active nodes.
+// Handles the second of the two messages of a phase. Two ids matter here, those of the two nearest
+// counterclockwise nodes that still compete. In Peterson's variant, the message carries the greater
+// of these ids. In Dolev, Klawe and Rodeh's, it carries the id of the farther node.
 void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     const NodeId neighbour = s.memory.neighbour_id;
     if (neighbour > s.memory.temporary_id && neighbour >= id) {
@@ -131,9 +133,9 @@ void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     }
 }
 
-// The improved variant has one message per phase. In odd phases, an id survives if it is greater
-// than its active predecessor's. In even phases, it survives if it is greater than its active
-// successor's.
+// Handles a message of the improved variant, which has only one message per phase. In odd phases,
+// an id survives if it is greater than the previous competing id on the ring. In even phases, an id
+// survives if it is greater than the next competing id.
 void Peterson::on_single_message(State& s, NodeId id, Effects& effects) {
     const NodeId own = s.memory.temporary_id;
     if (s.memory.phase % 2 == 1 ? own > id : id > own) {

@@ -1,7 +1,7 @@
-// The elections of Peterson and of Dolev, Klawe and Rodeh, which adapt Franklin's election to a
-// unidirectional ring. A node is active while it still competes. In each phase, an active node
-// adopts the id of its nearest active neighbour if that id is a local maximum, and otherwise drops
-// out.
+// Two elections for a unidirectional ring, one by Peterson and one by Dolev, Klawe and Rodeh. Both
+// adapt Franklin's election. A node is active while it still competes. In each phase, an active
+// node learns the id of the previous active node. If that id is greater than the active ids on both
+// sides of it, the node adopts the id. Otherwise the node drops out.
 //
 // Source:      G. L. Peterson, "An O(n log n) Unidirectional Algorithm for the Circular Extrema
 //              Problem", ACM TOPLAS 4(4), 1982, pages 758-762; D. Dolev, M. Klawe and M. Rodeh, "An
@@ -9,15 +9,16 @@
 //              Journal of Algorithms 3(3), 1982, pages 245-260: its first algorithm. Neither paper
 //              was available in full, so the rules are based on their widely known content.
 // Modelled:    Both algorithms, which were found independently, and Peterson's improved one (see
-//              `PetersonVariant`); ids in any order; any set of initiators; an announcement that
-//              circles the ring once.
+//              `PetersonVariant`). The ids may be in any order, and any set of nodes may start the
+//              election. The winner's announcement circles the ring once.
 // Left out:    Dolev, Klawe and Rodeh's refinements that need 1.5 and 1.356 n lg n messages.
 //              Failure detection. The only election runs at startup, so a leader's crash goes
 //              unnoticed.
-// Deviations:  A node that receives a message before it has joined the election joins first, so the
-//              greatest id wins no matter which nodes start.
-//              Peterson's improved variant is reconstructed from its idea and its bound. We chose
-//              the order of its two rules, and made it end like Dolev, Klawe and Rodeh's.
+// Deviations:  If a message reaches a node that has not joined the election, the node joins before
+//              it handles the message. The greatest id therefore wins no matter which nodes start.
+//              Peterson's improved variant is reconstructed from its idea and its message bound. We
+//              chose the order of its two rules, and made it end like Dolev, Klawe and Rodeh's
+//              algorithm.
 // Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
 //              arrives. Links may have any delay but deliver in order (link option `fifo`), because
 //              only their order distinguishes the two messages of a phase. If they are reordered,
@@ -46,14 +47,15 @@
 namespace electionlab {
 
 enum class PetersonVariant : std::uint8_t {
-    /// Peterson's algorithm. The second message of each phase carries the greater of two ids, the
-    /// sender's and its active neighbour's. A node wins when its own id returns.
+    /// Peterson's basic algorithm. The second message of each phase carries the sender's current id
+    /// or the id of the previous competing node, whichever is greater. A node wins when its own id
+    /// returns to it.
     peterson,
     /// Peterson's improved algorithm. Each phase has one message, so a node compares its id with
     /// that of one neighbour only.
     peterson_improved,
-    /// Dolev, Klawe and Rodeh's algorithm. The second message of each phase carries the id of the
-    /// sender's active neighbour. The last active node announces the winner.
+    /// Dolev, Klawe and Rodeh's algorithm. In the second message of each phase, the sender passes
+    /// on the id of the previous competing node. The last competing node announces the winner.
     dolev_klawe_rodeh,
 };
 
@@ -75,12 +77,13 @@ struct Peterson {
     using Options = PetersonOptions;
 
     // --- messages ---
-    /// Carries an id to the next active node, which is the next node that still competes.
+    /// Carries an id to the next node on the ring that still competes.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)
     };
-    /// Announces the winner. It circles the ring once and stops at the node that first sent it.
+    /// Announces the winner. The message circles the ring once and stops at the node that first
+    /// sent it.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -94,10 +97,12 @@ struct Peterson {
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         RingPart part = RingPart::asleep;
-        std::int64_t phase = 0;         ///< the current phase, counted from 1
-        NodeId temporary_id = no_node;  ///< the id that this node competes with, at first its own
-        /// The id of the nearest active node counterclockwise, or `no_node` until this phase's
-        /// first message has delivered that id.
+        std::int64_t phase = 0;  ///< the current phase, counted from 1
+        /// The id that this node currently competes with. The node starts with its own id, and may
+        /// adopt another node's id in each phase.
+        NodeId temporary_id = no_node;
+        /// The id of the nearest counterclockwise node that still competes. It is `no_node` until
+        /// the first message of this phase has arrived.
         NodeId neighbour_id = no_node;
         bool announced = false;  ///< whether this node has started the announcement of the winner
         NodeId leader = no_node;

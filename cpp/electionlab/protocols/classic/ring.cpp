@@ -165,8 +165,9 @@ void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_wait(ctx.members)));
 }
 
-// The list of live nodes has circled the ring, so the highest node on the list becomes leader. If
-// this node is not the list's initiator, the initiator must have died and is left out.
+// Chooses and announces the leader after the list of live nodes has circled the ring. The highest
+// node on the list wins. The list normally returns to the node that started the election. If it
+// returns to another node, the initiator must have died, so the initiator cannot win.
 void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects& effects) {
     NodeId leader = ctx.self;
     for (const NodeId node : visited) {
@@ -193,7 +194,8 @@ void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects
     }
 }
 
-// Follows a newly elected leader, and allows extra time for its first heartbeat.
+// Makes the node follow a newly elected leader. The node waits longer than usual for that leader's
+// first heartbeat.
 void Ring::follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     follow(s, ctx, leader, ctx.options.first_heartbeat_timeout(ctx.members), effects);
 }
@@ -213,7 +215,8 @@ void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration timeout,
     }
 }
 
-// Sends a message to the successor, and keeps a copy until it is acknowledged.
+// Sends an ELECTION or COORDINATOR message to the next node on the ring, and keeps a copy until the
+// message is acknowledged.
 void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects) {
     // In a ring of one node, the message returns to its sender immediately.
     if (ctx.members == 1) {

@@ -9,10 +9,12 @@
 //              skipped. Several nodes may start an election at once. Followers detect a crash when
 //              the leader's heartbeats time out.
 // Left out:    Joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
-// Deviations:  If an initiator dies, its message stops at the first node that sees it twice, so
-//              nothing circulates forever. A node accepts a heartbeat from a node higher than its
-//              leader, so two concurrent elections end with one leader.
-// Assumptions: Bounded delay, crash faults; a slow node that is skipped may not be on the list.
+// Deviations:  If an initiator dies, its message stops at the first node that sees the message
+//              twice, so nothing circulates forever. If a node receives a heartbeat from a node
+//              with a higher id than its leader's, it follows the sender. Two concurrent elections
+//              therefore end with one leader.
+// Assumptions: Delays are bounded, and nodes fail only by crashing. A slow node may be skipped, and
+//              is then missing from the list.
 // Cost:        For each initiator, every live node receives two messages and acknowledges both. The
 //              messages carry lists, so they contain Theta(n^2) ids in total.
 // Weaknesses:  No epoch, hence no fencing token; each part of a partition elects its own leader.
@@ -69,12 +71,14 @@ struct RingOptions {
     }
 
     /// Returns how long a node waits for a new leader's first heartbeat. The wait can exceed
-    /// `leader_timeout`, because the announcement must first travel around the ring to the leader.
+    /// `leader_timeout`, because the winner learns of its victory only when the announcement has
+    /// travelled around the ring to it.
     [[nodiscard]] Duration first_heartbeat_timeout(NodeId members) const {
         return std::max(leader_timeout, ack_timeout * std::int64_t{members});
     }
-    /// Returns how long a node waits for an election to end. If this were less than two trips
-    /// around the ring, elections could restart forever without ever finishing.
+    /// Returns how long a node waits for an election to end. The wait covers at least two trips
+    /// around the ring, because with a shorter wait, elections could restart forever without
+    /// finishing.
     [[nodiscard]] Duration round_wait(NodeId members) const {
         return std::max(round_timeout, ack_timeout * (2 * std::int64_t{members}));
     }
@@ -84,8 +88,9 @@ struct Ring {
     using Options = RingOptions;
 
     // --- messages ---
-    /// Collects the ids of the live nodes, starting with the initiator. `number` is the sender's
-    /// sequence number, which the receiver returns in an Ack.
+    /// Travels around the ring and collects the ids of the live nodes in `visited`. The first id is
+    /// that of the node that started the election. `number` is the sender's sequence number, which
+    /// the receiver returns in an Ack.
     struct Election {
         IdList visited;
         std::int64_t number = 0;
@@ -114,8 +119,8 @@ struct Ring {
     struct Disk {
         EL_FIELDS(Disk)
     };
-    /// A message that was sent to the successor and is not yet acknowledged. `ids` is its list of
-    /// nodes.
+    /// A message that was sent to the next node on the ring and is not yet acknowledged. `ids` is
+    /// the message's list of visited nodes.
     struct Unacknowledged {
         NodeId leader = no_node;  ///< the announced leader, or `no_node` for an ELECTION
         IdList ids;
@@ -129,10 +134,9 @@ struct Ring {
         /// The node to which the unacknowledged messages were last sent. This is the nearest
         /// successor that has not been skipped.
         NodeId target = no_node;
-        /// The sequence number of the next message. Numbers restart at 1 after a crash, so an old
-        /// acknowledgement may be mistaken for that of a new message. If the new message was lost,
-        /// the node then fails to resend it, but the round timeout recovers by starting a new
-        /// election.
+        /// The sequence number of the next message. Numbers restart at 1 after a crash, so the node
+        /// may mistake an old Ack for the Ack of a new message. If that new message was lost, the
+        /// node does not resend it. The election then times out, and a new one starts.
         std::int64_t next_number = 1;
         std::vector<Unacknowledged> outbox;
         EL_FIELDS(Memory, leader, electing, target, next_number, outbox)

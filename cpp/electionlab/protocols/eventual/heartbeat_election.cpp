@@ -46,8 +46,8 @@ void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effect
 void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
                                  Effects& effects) {
     if (timer == Timer::beat) {
-        // Choose the leader again, so that a node whose id is preferred to the initial leader's
-        // claims the leadership at its first heartbeat.
+        // Choose the leader again before sending the heartbeat. This matters if this node outranks
+        // the configured initial leader, because the node then takes over at its first heartbeat.
         choose_leader(s, ctx);
         effects.broadcast(Heartbeat{s.memory.beats});
         return schedule_heartbeat(s, ctx, effects);
@@ -94,8 +94,8 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
         }
     }
     choose_leader(s, ctx);
-    // A node whose id is preferred to the initial leader's still starts as a follower. It claims
-    // the leadership only when it sends its first heartbeat.
+    // `known` is the configured initial leader. This node starts as a follower of `known` even if
+    // it outranks that leader. It takes over only when it sends its first heartbeat.
     if (known != no_node && is_better(ctx.options, ctx.self, known)) {
         s.memory.leader = known;
     }
@@ -106,9 +106,10 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
 void HeartbeatElection::schedule_heartbeat(State& s, const Context& ctx, Effects& effects) {
     const Duration interval = ctx.options.heartbeat_interval;
     NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
-    // If the timer keeps firing early, the heartbeat numbers run ahead of the clock, and the next
-    // number would be due only after a long silence. The fixed and phi detectors ignore the
-    // numbers, so with these detectors the node takes the next number from its clock again.
+    // Each heartbeat number is due at a fixed time on the clock. If the timer keeps firing early,
+    // the numbers run ahead of the clock, and the node would have to stay silent for a long time.
+    // The `fixed` and `phi` detectors ignore the numbers, so with them the node avoids the silence
+    // by recomputing the next number from its clock.
     const DetectorKind kind = ctx.options.detector;
     if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
         next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);

@@ -1,19 +1,21 @@
-// Heartbeat election: every node monitors the heartbeats of all others, and follows the lowest (or
-// highest) node that it does not suspect of having failed.
+// Heartbeat election: every node monitors the heartbeats of all other nodes, and suspects those
+// that fall silent. Among the unsuspected nodes, it follows the one with the lowest id (or
+// optionally the highest).
 //
-// Source:      The classic way to build an eventual leader on a failure detector: T. D. Chandra,
-//              S. Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal
-//              of the ACM 43(2), 1996 (the detectors), and their reduction to Omega by the lowest
-//              trusted id. The detectors themselves: see detectors/.
+// Source:      The classic way to build an eventual leader on a failure detector. The detectors are
+//              from T. D. Chandra, S. Toueg, "Unreliable Failure Detectors for Reliable Distributed
+//              Systems", Journal of the ACM 43(2), 1996. Choosing the lowest trusted id turns such
+//              a detector into the leader oracle Omega. See detectors/ for the detectors
+//              themselves.
 // Modelled:    Numbered heartbeats to all nodes; one failure detector per peer, of a configurable
 //              kind; the lowest (or highest) node that is not suspected is the leader.
 // Left out:    Any agreement: each node believes what its own detector says.
-// Deviations:  None known. If an initial leader is given, all better nodes start out suspected
-//              until their heartbeats arrive.
+// Deviations:  None known. If an initial leader is given, all nodes that outrank it start out
+//              suspected until their heartbeats arrive.
 // Assumptions: Delays are bounded, and losses are rare enough for the detector's timeout. NFD-S
 //              needs synchronised wall clocks, while the others use the monotonic clock. Nodes may
 //              crash and restart. In a partition, each side has its own leader.
-// Cost:        n(n-1) messages in each heartbeat interval, whoever leads; none for an election.
+// Cost:        n(n-1) messages per heartbeat interval. An election needs no further messages.
 // Weaknesses:  No epoch, hence no fencing token; split brain in partitions and on false alarms.
 // Scenarios:   tests/scenarios/heartbeat_election/
 #pragma once
@@ -28,7 +30,7 @@ namespace electionlab {
 
 enum class Preference : std::uint8_t { lowest, highest };
 
-/// What a node does if its failure detector trusts at most half of all nodes.
+/// What a node does if it suspects so many nodes that the remaining ones are not a majority.
 enum class PartitionHandling : std::uint8_t {
     ignore,          ///< the node carries on, so each side of a partition has its own leader
     pause_minority,  ///< the node neither leads nor follows until it trusts a majority

@@ -92,8 +92,9 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
     }
 }
 
-// A node starts a new phase whenever it steps down voluntarily. It ignores an accusation about an
-// earlier phase, because its silence after stepping down was not a failure.
+// Handles an accusation, which says that this node's heartbeat was late. A node stops its
+// heartbeats and increments `phase` whenever it steps down voluntarily. That silence is not a
+// failure, so the node ignores an accusation that names an earlier phase.
 void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
     if (m.phase != s.memory.phase) {
         effects.note(
@@ -122,8 +123,8 @@ std::pair<std::int64_t, NodeId> Omega::rank_of(const State& s, const Context& ct
     return {node == ctx.self ? s.disk.accusations : s.memory.peers.at(node - 1).accusations, node};
 }
 
-// Chooses the leader from this node and the peers that it has heard from recently. The node with
-// the fewest accusations wins, and the lowest id breaks ties.
+// Chooses the leader from among this node and the peers that it has heard from recently. The node
+// that has been accused of slowness least often wins, and the lowest id breaks ties.
 void Omega::update_leader(State& s, const Context& ctx, Effects& effects) {
     auto [least, best] = rank_of(s, ctx, ctx.self);
     for (NodeId node = 1; node <= ctx.members; ++node) {

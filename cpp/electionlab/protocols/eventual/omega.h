@@ -4,17 +4,18 @@
 // Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg,
 //              "Communication-efficient leader election and consensus with limited link synchrony",
 //              PODC 2004, the algorithm for one eventually timely source and fair lossy links.
-// Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. Each
-//              peer has a timeout that grows whenever it proves too short, and a late peer receives
-//              an ACCUSATION. Of the nodes heard from recently, the least accused leads, and the
-//              lowest id breaks ties. A node that steps down voluntarily starts a new phase, so its
-//              silence is not held against it.
-// Left out:    Consensus on top of it.
-// Deviations:  Nodes can restart, whereas crashes in the paper are permanent. Accusations are
-//              stored on disk and a restart counts as one, so an unstable node does not regain
-//              leadership. If an initial leader is given, each lower node starts with one
-//              accusation. A node that knows a higher count for the sender of an ALIVE replies with
-//              that count, which happens only if the sender lost its disk.
+// Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. If a
+//              peer's ALIVE is late, the node sends that peer an ACCUSATION and increases the
+//              timeout for that peer. Of the nodes heard from recently, the one with the fewest
+//              accusations leads, and the lowest id breaks ties. A node that steps down voluntarily
+//              starts a new phase, so that accusations about its silence do not count.
+// Left out:    The paper's consensus algorithm, which builds on Omega.
+// Deviations:  Nodes can restart, whereas crashes in the paper are permanent. The accusation count
+//              is stored on disk, and a restart counts as an accusation, so an unstable node does
+//              not regain leadership. If an initial leader is given, each lower node starts with
+//              one accusation. If an ALIVE reports a lower count than the receiver knows, the
+//              receiver replies with the higher count. This happens only if the sender lost its
+//              disk.
 // Assumptions: The messages from some live node to all others eventually become timely. Other links
 //              may be slow or lossy, but do not lose every message forever. Counts are durable.
 // Cost:        Once stable, the leader sends n-1 messages per interval. During a change of leader,
@@ -58,21 +59,24 @@ struct Omega {
     using Options = OmegaOptions;
 
     // --- messages ---
-    /// A node that believes it is the leader sends this to all others once per interval.
+    /// The leader's heartbeat. A node that believes it is the leader sends this message to all
+    /// other nodes once per heartbeat interval.
     struct Alive {
-        std::int64_t accusations = 0;  ///< how often the sender has been accused
-        std::int64_t phase = 0;        ///< how often the sender has stepped down voluntarily
+        /// How often other nodes have accused the sender of being slow.
+        std::int64_t accusations = 0;
+        std::int64_t phase = 0;  ///< how often the sender has stepped down voluntarily
         EL_FIELDS(Alive, accusations, phase)
     };
-    /// Accuses the receiver of being slow, because its ALIVE did not arrive before the sender's
-    /// timeout.
+    /// Accuses the receiver of being slow. A node sends this message when it times out waiting for
+    /// the receiver's ALIVE heartbeat.
     struct Accusation {
-        /// The accused node's phase, as far as the accuser knows. The accused node ignores the
-        /// accusation if it has since stepped down voluntarily, which starts a new phase.
+        /// How often the accused node has stepped down voluntarily, as far as the accuser knows.
+        /// The accused node ignores the accusation if it has stepped down again since then.
         std::int64_t phase = 0;
         EL_FIELDS(Accusation, phase)
     };
-    /// Tells a node that it has been accused more often than its ALIVE reported.
+    /// Corrects the receiver's count of the accusations against it. A node sends this message if
+    /// the receiver's ALIVE heartbeat reported a lower count than the node already knew.
     struct Reminder {
         std::int64_t accusations = 0;
         EL_FIELDS(Reminder, accusations)
@@ -81,7 +85,9 @@ struct Omega {
 
     // --- state ---
     struct Disk {
-        std::int64_t accusations = 0;  ///< how often this node has been accused
+        /// How often other nodes have accused this node of being slow. Each restart also counts as
+        /// one accusation.
+        std::int64_t accusations = 0;
         EL_FIELDS(Disk, accusations)
     };
     struct Peer {
@@ -126,8 +132,8 @@ struct Omega {
                    Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Reminder& m, Effects& effects);
 
-    /// Returns a node's accusation count and id. Among the nodes heard from recently, the one with
-    /// the lowest such pair leads.
+    /// Returns a node's rank, which is the pair of its accusation count and its id. Among the nodes
+    /// heard from recently, the node with the lowest rank leads.
     static std::pair<std::int64_t, NodeId> rank_of(const State& s, const Context& ctx, NodeId node);
     static void update_leader(State& s, const Context& ctx, Effects& effects);
     static void accept_count(State& s, const Context& ctx, std::int64_t count, Effects& effects);

@@ -44,8 +44,8 @@ std::uint32_t Swim::sends_per_update(const Options& options, NodeId members) {
     return options.retransmissions * static_cast<std::uint32_t>(std::bit_width(members));
 }
 
-// An update with a higher incarnation always overrides. At the same incarnation, SUSPECT overrides
-// ALIVE, and CONFIRM (dead) overrides both.
+// An update with a higher incarnation number always overrides the known status. If the numbers are
+// equal, `suspect` overrides `alive`, and `dead` overrides both.
 bool Swim::overrides(const Update& news, Status known, std::int64_t incarnation) {
     switch (news.status) {
         case Status::alive:
@@ -62,8 +62,8 @@ bool Swim::overrides(const Update& news, Status known, std::int64_t incarnation)
 
 void Swim::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.members.resize(ctx.members);
-    // Nodes with a lower id than the initial leader start out marked as dead, because the lowest
-    // live node leads.
+    // The live node with the lowest id leads. To make the initial leader that node, mark all nodes
+    // with lower ids as dead.
     for (NodeId lower = 1; lower < ctx.initial_leader; ++lower) {
         s.memory.members.at(lower - 1).status = Status::dead;
     }
@@ -78,7 +78,8 @@ void Swim::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.persist();
     s.memory.members.resize(ctx.members);
     s.memory.members.at(ctx.self - 1).incarnation = s.disk.incarnation;
-    // Probe numbers jump ahead, so that answers to probes from before the crash are ignored.
+    // Skip the probe numbers that the node may have used before the crash, so that it ignores late
+    // answers to those probes.
     s.memory.probe = s.disk.incarnation * 1'000'000;
     queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     choose_leader(s, ctx);
@@ -107,14 +108,15 @@ void Swim::on_message(State& s, const Context& ctx, NodeId from, const Message& 
     std::visit(
         [&](const auto& m) {
             for (const Update& news : m.updates) {
-                // A message that a script has injected may contain an update that names no member.
-                // Such an update is skipped.
+                // Skip an update that names no member. Such an update can occur in a message that a
+                // script has injected.
                 if (news.member != no_node) {
                     apply_update(s, ctx, news, effects);
                 }
             }
-            // A node with a lower id than the initial leader starts out marked as dead, even in its
-            // own list. It refutes that status when it receives its first message.
+            // If this node's id is lower than the initial leader's, the node starts out marked as
+            // dead, even in its own membership list. When its first message arrives, the node
+            // announces that it is alive.
             if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
                 refute(s, ctx, {ctx.self, Status::dead, s.disk.incarnation}, effects);
             }
@@ -150,8 +152,8 @@ void Swim::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effec
     }
 }
 
-// Ends a protocol period and starts the next probe. If the last target answered neither directly
-// nor through a proxy, it becomes a suspect.
+// Ends a protocol period and probes the next node. The previously probed node becomes a suspect if
+// it has not answered, either directly or through a proxy.
 void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     if (m.key == 0) {
@@ -177,7 +179,8 @@ void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
 void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
     const Memory& m = s.memory;
     if (m.target == no_node || m.members.at(m.target - 1).status == Status::dead) {
-        // No proxies are asked about a dead node. It is pinged directly only so that it can rejoin.
+        // Do not ask proxies to ping a node that is already declared dead. A dead node gets the
+        // direct ping only to give it a chance to rejoin.
         return;
     }
     std::vector<NodeId> others;
@@ -197,8 +200,8 @@ void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Targets are probed round-robin, in a random order that is reshuffled after each round. Two probes
-// of the same node are therefore less than two rounds apart (SWIM paper, section 4.3).
+// By default, a node probes its peers round-robin, and shuffles their order after each round. Two
+// probes of the same peer are therefore less than two rounds apart (SWIM paper, section 4.3).
 NodeId Swim::next_target(State& s, const Context& ctx) {
     Memory& m = s.memory;
     if (!ctx.options.round_robin && ctx.members > 1) {
@@ -242,13 +245,15 @@ void Swim::apply_update(State& s, const Context& ctx, const Update& news, Effect
     choose_leader(s, ctx);
 }
 
-// Only a node itself increments its incarnation, and it does so to refute a SUSPECT or CONFIRM.
+// Handles an update about this node itself. If the update says that the node is suspected or dead,
+// the node refutes it by announcing a higher incarnation number. No other node may raise that
+// number.
 void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& effects) {
     if (news.status == Status::alive) {
         return;
     }
-    // The update is about an older incarnation, so its sender has missed this node's refutation,
-    // perhaps during a partition. Gossip the refutation again.
+    // The update is about an older incarnation, so this node has already refuted it. The sender
+    // must have missed the refutation, perhaps during a partition, so gossip the refutation again.
     if (news.incarnation < s.disk.incarnation) {
         return queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     }
@@ -263,7 +268,8 @@ void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& eff
     choose_leader(s, ctx);
 }
 
-// Queues an update for gossip. It replaces any queued update about the same member.
+// Queues a membership update for gossip. The new update replaces any queued update about the same
+// member.
 void Swim::queue_update(State& s, const Update& news) {
     std::erase_if(s.memory.rumours,
                   [&](const Rumour& rumour) { return rumour.update.member == news.member; });
@@ -300,8 +306,9 @@ void Swim::choose_leader(State& s, const Context& ctx) {
             s.memory.leader = node;
         }
     }
-    // A node with a lower id than the initial leader starts out marked as dead in its own list.
-    // Until it has refuted that status, it follows the lowest member that is not dead.
+    // If this node's id is lower than the initial leader's, the node starts out marked as dead in
+    // its own membership list. Until it has announced that it is alive, it must not choose itself,
+    // so it follows the lowest member that is not dead.
     if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
         for (NodeId node = 1; node <= ctx.members; ++node) {
             if (s.memory.members.at(node - 1).status != Status::dead) {
@@ -325,8 +332,9 @@ constexpr std::array<Invariant<Swim>, 1> Swim::invariants() {
 }
 
 std::vector<Property<Swim>> Swim::properties() {
-    // A node never lowers its own incarnation (see `invariants`). After an event at a node, it is
-    // therefore enough to check the incarnations that this node records for others.
+    // This property checks that no node knows a higher incarnation number for a peer than the peer
+    // itself has. A peer never lowers its own number (see `invariants`). After an event at a node,
+    // it is therefore enough to check that node's membership list.
     return {{"incarnations_are_raised_by_their_owner_only", [](const AllNodes<Swim>& nodes) {
                  return nodes.every_member([&](NodeId node) {
                      const std::vector<Member>& known = nodes.state(node).memory.members;

@@ -4,23 +4,29 @@
 // Source:      A. Das, I. Gupta, A. Motivala, "SWIM: Scalable Weakly-consistent Infection-style
 //              Process Group Membership Protocol", DSN 2002: section 3.1 (probing), 3.2 and 4.1
 //              (dissemination), 4.2 (suspicion), 4.3 (round-robin probe targets).
-// Modelled:    PING, PING-REQ through k proxies, ACK; ALIVE, SUSPECT and CONFIRM with incarnation
-//              numbers; updates on every message, least often sent first, each lambda ceil(log2(n +
-//              1)) times; targets in a random order that is drawn anew each round.
+// Modelled:    A probe uses PING, then PING-REQ through k proxies, and ACK. The updates ALIVE,
+//              SUSPECT and CONFIRM have incarnation numbers. Every message carries updates, and
+//              those that were sent least often go first. Each update is sent
+//              lambda * ceil(log2(n + 1)) times. Targets are probed in a random order that is
+//              shuffled after each round.
 // Left out:    Unknown nodes joining, and nodes leaving.
 // Deviations:  SWIM only tracks membership, so the leader is our addition.
 //              A node that was declared dead can return with a higher incarnation, which an older
 //              CONFIRM does not override (as in HashiCorp's memberlist). Otherwise a restarted node
 //              or the other side of a partition would stay out forever. For the same reason, dead
 //              nodes are still probed in turn, but their silence is ignored.
-//              A message to a node that is suspected or declared dead carries that update first, so
-//              the answer can refute it (memberlist's "buddy system").
-//              Incarnations are stored on disk, and a restart begins a new one.
-//              Only the time of a node's first probe is random. Its other choices derive from that.
-// Assumptions: Crash faults, restarts; losses and delays that leave most probes answered in time.
-// Cost:        Without faults, 2 messages per node and period, regardless of n. A silent target
-//              costs up to 4k more.
-// Weaknesses:  Views differ for a while; two leaders in partitions and on false alarms; no epoch.
+//              If the receiver of a message is suspected or declared dead, the message says so in
+//              its first update. The receiver can then refute this in its answer (memberlist's
+//              "buddy system").
+//              Incarnation numbers are stored on disk, and a restart increments the number.
+//              Only the time of a node's first probe is random. That time seeds the node's other
+//              choices.
+// Assumptions: Nodes may crash and restart. Messages may be lost or delayed, but most probes are
+//              answered in time.
+// Cost:        Without faults, 2 messages per node and period, regardless of n. A target that does
+//              not answer costs up to 4 more messages per proxy.
+// Weaknesses:  The nodes' membership lists differ for a while. Partitions and false alarms lead to
+//              two leaders. There is no epoch.
 // Scenarios:   tests/scenarios/swim/
 #pragma once
 
@@ -86,8 +92,8 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Update, member, status, incarnation)
     };
-    /// Returns whether `news` overrides a member's known status and incarnation (SWIM paper,
-    /// section 4.2).
+    /// Returns whether the update `news` overrides what is known about a member, which is the
+    /// status `known` in incarnation `incarnation` (SWIM paper, section 4.2).
     static bool overrides(const Update& news, Status known, std::int64_t incarnation);
 
     // --- messages ---
@@ -106,8 +112,8 @@ struct Swim {
         std::vector<Update> updates;
         EL_FIELDS(PingReq, target, probe, updates)
     };
-    /// The answer to a ping. It travels to the node that started the probe, through the proxy if
-    /// there was one.
+    /// The answer to a ping. The answer travels back to the node that started the probe (`origin`).
+    /// If a proxy sent the ping, that proxy relays the answer.
     struct Ack {
         NodeId origin = no_node;
         NodeId target = no_node;
@@ -127,7 +133,8 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Member, status, incarnation)
     };
-    /// An update that is still being gossiped, and how often it has been sent.
+    /// A membership update that is still being gossiped. `sent` counts how often this node has sent
+    /// the update.
     struct Rumour {
         Update update;
         std::uint32_t sent = 0;

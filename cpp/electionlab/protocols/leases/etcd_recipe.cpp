@@ -11,8 +11,8 @@ namespace electionlab {
 namespace {
 
 constexpr std::string_view prefix = "leader/";
-// The ids of a member's two watches. One watches the key just before the member's own, and the
-// other watches for a change of leader.
+// The ids of a member's two etcd watches. `predecessor_watch` reports the deletion of the key that
+// was created just before the member's own key. `leader_watch` reports a change of leader.
 constexpr std::int64_t predecessor_watch = 1, leader_watch = 2;
 using Step = EtcdRecipe::Step;
 
@@ -110,7 +110,7 @@ std::string EtcdRecipe::key_of(kv::LeaseId lease) {
 void EtcdRecipe::on_start(State& s, const Context& ctx, Effects& effects) {
     if (is_service(ctx)) {
         s.memory.service.started = ctx.clock;
-        // Create the initial leader's lease and key, as if it had just won.
+        // Create the initial leader's lease and key, as if that leader had just won an election.
         if (ctx.initial_leader != no_node) {
             const Duration ttl = ctx.options.session_ttl;
             const kv::LeaseId lease = s.disk.store.grant(ttl);
@@ -142,8 +142,9 @@ void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
         set_expiry(s, ctx, effects);
         return;
     }
-    // `process` forms the high bits of the request numbers. It is raised to at least the clock's
-    // milliseconds, so that the numbers stay unique even if the disk was lost.
+    // Request numbers must stay unique across restarts, and `process` forms their high bits.
+    // Incrementing `process` is not enough if the disk was lost, so it is also raised to at least
+    // the current time in milliseconds.
     s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
     effects.persist();
     campaign(s, ctx, Step::granting, effects);
@@ -166,8 +167,8 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
                 "session ends");
             return lose_session(s, ctx, effects);
         case Timer::campaign:
-            // Repeat the current step, which retries its unanswered request or registers its watch
-            // again.
+            // Repeat the current step of the campaign. The member then resends its unanswered
+            // request, or registers its watch again.
             return campaign(s, ctx, m.step, effects);
         case Timer::observe:
             return observe(s, ctx, effects);
@@ -183,8 +184,8 @@ void EtcdRecipe::on_message(State& s, const Context& ctx, NodeId from, const Mes
                 std::same_as<M, kv::LeaseRevoke> || std::same_as<M, kv::Range> ||
                 std::same_as<M, kv::Txn> || std::same_as<M, kv::WatchCreate> ||
                 std::same_as<M, kv::WatchCancel>;
-            // Only the service handles requests, and only members handle replies. A message that a
-            // script has injected may reach the wrong kind of node, and is then ignored.
+            // Only the etcd service handles requests, and only members handle replies. A script can
+            // inject a message for the wrong kind of node, and that node ignores the message.
             if (is_request == is_service(ctx)) {
                 on(s, ctx, from, m, effects);
             }
@@ -240,8 +241,9 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGr
     fx.send(from, kv::LeaseGrantReply{m.request, lease, m.ttl});
 }
 
-// A lease that has expired but is not yet deleted cannot be renewed, so the reply says that the
-// lease does not exist. etcd gives the same reply, but first waits for the deletion.
+// Renews a lease. If the lease has already expired, the service replies that the lease does not
+// exist, even if it has not deleted the lease yet. Real etcd gives the same reply, but first waits
+// for the deletion.
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,
                     Effects& fx) {
     const kv::GrantedLease* lease = s.disk.store.find_lease(m.lease);
@@ -352,9 +354,9 @@ void EtcdRecipe::begin_session(State& s, const Context& ctx, kv::LeaseId lease, 
     set_session_timers(s, ctx, effects);
 }
 
-// etcd's client checks for due keep-alives and for the session's deadline only at regular polls, so
-// each timer is rounded up to the next poll. A poll exactly at the deadline does not yet end the
-// session.
+// Sets the timers for the next keep-alive and for the end of the session. etcd's client checks both
+// only in periodic polls, so each timer is rounded up to the next poll. A poll exactly at the
+// deadline does not yet end the session.
 void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effects) {
     const Member& m = s.memory.member;
     const auto wait = [&](Duration poll, Instant at) {
@@ -381,8 +383,8 @@ void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
 
 // --- a member: its campaign ---------------------------------------------------------------------
 
-// Moves the campaign to `step`, sends the request of that step, and sets the timer that retries the
-// request.
+// Moves the member's election campaign to `step` and sends that step's request to etcd. Also sets a
+// timer to retry the request.
 void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     Member& m = s.memory.member;
     m.step = step;
@@ -452,7 +454,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& 
     if (m.request == member.observe) {
         member.observe = 0;
         if (m.kvs.empty()) {
-            // There is no leader, so watch the election's prefix until the first key is created.
+            // There is no leader, so watch the election's key prefix to learn when the first key is
+            // created.
             member.leader = no_node;
             member.leader_revision = 0;
             member.observed = std::string(prefix);
@@ -491,7 +494,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& 
         campaign(s, ctx, Step::looking, fx);
     } else if (m.watch == leader_watch && member.observe == 0 && m.key == member.observed &&
                (m.key == prefix ? put : gone)) {
-        // The leader has changed, so read the oldest key again.
+        // The leader has changed. The owner of the oldest key leads, so read the oldest key again.
         member.observed.clear();
         observe(s, ctx, fx);
     }
@@ -505,8 +508,8 @@ void EtcdRecipe::cancel_campaign(State& s, Effects& effects) {
 
 // --- a member: observing the leader -------------------------------------------------------------
 
-// Reads the oldest key to find the leader. If the member is already watching for a change of
-// leader, it registers that watch again instead.
+// Finds out who leads by reading the oldest key. If the member already has a watch for the next
+// change of leader, this function only registers that watch again.
 void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {

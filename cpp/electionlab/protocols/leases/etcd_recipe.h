@@ -1,13 +1,15 @@
-// etcd's election (clientv3/concurrency): each candidate writes a key, and the oldest key leads.
+// etcd's election (clientv3/concurrency): each candidate writes a key, and the candidate with the
+// oldest key leads.
 //
 // Source:      etcd 3.5, client/v3/concurrency/election.go (Campaign, Proclaim, Resign, Observe),
 //              key.go (waitDeletes), session.go; client/v3/lease.go (keep-alives, deadline) and
 //              server/lease/lessor.go (polls, Promote).
-// Modelled:    A session is a lease that is renewed every TTL / 3 and lost after a TTL without a
-//              reply. A campaign puts the key prefix + lease id if it is absent, then repeatedly
-//              waits for the next older key to be deleted. An observer watches the oldest key until
-//              it is deleted. Loops poll as they do in etcd.
-// Left out:    ResumeElection, and values that are not the candidate's number.
+// Modelled:    A session is a lease that the client renews every TTL / 3. The session is lost after
+//              a TTL without a reply. A candidate's key consists of the election's prefix and the
+//              lease id. The candidate creates this key if it is absent, and then waits until all
+//              older keys are deleted, watching one at a time. An observer watches the oldest key
+//              until it is deleted. Periodic checks run at the same intervals as in etcd.
+// Left out:    ResumeElection, and key values other than the candidate's node number.
 // Deviations:  TCP, gRPC and the client library recover from broken connections. Here a client
 //              instead retries a request after retry_interval_ms and re-registers its watch every
 //              watch_check_ms. A node that loses its session opens a new one and campaigns again,
@@ -15,11 +17,12 @@
 // Assumptions: The service keeps its disk. A leader acts for as long as its session lasts, which is
 //              not safe (see below). Client and service time leases on monotonic clocks (since etcd
 //              3.5), so jumps of the wall clock have no effect.
-// Cost:        An election takes 2 (grant) + 2 (put) + 2 (range) messages and a watch. A leader's
-//              death wakes only the next in line and any observers.
-// Weaknesses:  The client times its session from the arrival of a reply and checks it once a
-//              second. Even with perfect clocks, two nodes may therefore lead for up to a second
-//              plus one delay. The create revision is the fencing token that tells them apart.
+// Cost:        An election takes a watch and three round trips (grant, put and range). A leader's
+//              death wakes only the next candidate in line and any observers.
+// Weaknesses:  The client times its session from the arrival of a reply, and checks for expiry only
+//              once a second. Even with perfect clocks, two nodes may therefore lead for up to a
+//              second plus one message delay. The revision at which a leader's key was created is
+//              the fencing token that tells the two apart.
 // Scenarios:   tests/scenarios/etcd_recipe/
 #pragma once
 
@@ -85,7 +88,7 @@ struct EtcdRecipe {
     struct Campaign {
         EL_FIELDS(Campaign)
     };
-    /// Tells a leader to write its key again, which succeeds only if the key still exists.
+    /// Tells a leader to write its key again. The write succeeds only if the key still exists.
     struct Proclaim {
         EL_FIELDS(Proclaim)
     };
@@ -98,17 +101,23 @@ struct EtcdRecipe {
     // --- state ---
     struct Disk {
         kv::Store store;  ///< the key-value store; only the service uses it
-        /// Counts a member's starts, so that its request numbers stay unique after a restart.
+        /// A number that grows at every start of a member. It keeps the member's request numbers
+        /// unique across restarts.
         std::int64_t process = 0;
         EL_FIELDS(Disk, store, process)
     };
-    /// A member's current step. In most steps, it is waiting for a reply or a watch event.
+    /// A member's current step in the election. In most steps, the member is waiting for a reply or
+    /// a watch event from etcd.
     enum class Step : std::uint8_t {
         out,       ///< the member has resigned or closed its session
         granting,  ///< the member is requesting a lease (etcd's NewSession)
         putting,   ///< the member is creating its key (etcd's Campaign)
-        looking,   ///< the member is reading the key just before its own (etcd's waitDeletes)
-        waiting,   ///< the member is waiting for the key just before its own to be deleted
+        /// The member is looking up the key that was created just before its own key (etcd's
+        /// waitDeletes).
+        looking,
+        /// The member is waiting for the deletion of the key that was created just before its own
+        /// key.
+        waiting,
         leading,
         proclaiming,  ///< the member leads and is writing its key again (etcd's Proclaim)
         resigning,    ///< the member is deleting its key (etcd's Resign)
@@ -123,21 +132,22 @@ struct EtcdRecipe {
         Instant next_keep_alive;
         /// The local time at which the session ends, unless a keep-alive is answered before then.
         Instant deadline;
-        /// The revision at which the member's key was created. The member uses it as its fencing
-        /// token.
+        /// The revision at which the member's key was created. The member uses this revision as its
+        /// fencing token.
         kv::Revision revision = 0;
-        /// The key that was created just before the member's own, and whose deletion the member
-        /// waits for.
+        /// The key that was created just before the member's own key. The member waits for this key
+        /// to be deleted.
         std::string waits_for;
         kv::Revision waits_from = 0;  ///< the revision at which the watch on `waits_for` starts
         std::int64_t requests = 0;    ///< how many requests the member has sent since it started
-        /// The request number of the latest request that the member has sent for its campaign.
+        /// Identifies the latest request of the member's election campaign, so that replies to
+        /// older requests can be ignored.
         std::int64_t campaign = 0;
-        /// The request number of the pending read that asks who leads. It is 0 while the member
-        /// watches for a change of leader instead.
+        /// Identifies the pending request that reads who the leader is. The value is 0 while the
+        /// member is watching for a change of leader instead.
         std::int64_t observe = 0;
-        /// What the member watches to learn of a change of leader. This is the leader's key, or the
-        /// election's key prefix if there is no leader.
+        /// The key that the member watches to learn of a change of leader. Normally this is the
+        /// leader's key. If there is no leader, the member watches the election's whole key prefix.
         std::string observed;
         kv::Revision observed_from = 0;
         /// The leader's id, which the member has read from the oldest key.
@@ -160,8 +170,8 @@ struct EtcdRecipe {
     static std::vector<ActorKind> actors(const Options&, NodeId) {
         return {{"key-value service", 1}};
     }
-    /// Returns a lease's key, which is the election's prefix followed by the lease id in
-    /// hexadecimal.
+    /// Returns the key that a candidate with this lease writes. The key is the election's prefix
+    /// followed by the lease id in hexadecimal.
     static std::string key_of(kv::LeaseId lease);
 
     // --- inputs ---

@@ -14,15 +14,16 @@ using K = KubernetesLease;
 NodeId server(const K::Context& ctx) { return ctx.members + 1; }
 bool is_server(const K::Context& ctx) { return ctx.self == server(ctx); }
 
-// Returns whether the record that this member saw last names this process as the holder
+// Returns whether this process holds the lease, according to the last lease record that it saw
 // (client-go's IsLeader).
 bool is_leader(const K::State& s, const K::Context& ctx) {
     return s.memory.observed.holder == ctx.self &&
            s.memory.observed.process == (ctx.options.stable_identity ? 0 : s.disk.process);
 }
 
-// Returns whether the observed lease had not yet expired when the current attempt began. client-go
-// compares monotonic clock readings, so a jump of the wall clock does not affect the lease.
+// Returns whether the last lease that this member saw was still valid when the member began its
+// current attempt to acquire or renew it. client-go compares monotonic clock readings, so a jump of
+// the wall clock does not affect the result.
 bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     const Duration lease = ctx.options.mutations.has(KubernetesMutation::own_lease_duration)
                                ? ctx.options.lease_duration
@@ -33,8 +34,8 @@ bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     return s.memory.observed_at + lease > s.memory.tried_at;
 }
 
-// Returns whether two records would be serialised to the same bytes. Their times are stored in
-// whole seconds.
+// Returns whether two lease records would be serialised to the same bytes. Serialisation keeps only
+// whole seconds, so the comparison ignores fractions of a second.
 bool same_bytes(K::Record a, K::Record b) {
     for (Instant* time : {&a.acquire_time, &a.renew_time, &b.acquire_time, &b.renew_time}) {
         time->ns -= time->ns % seconds(1).ns;
@@ -130,7 +131,7 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
     }
     s.disk.process = 1;
     effects.persist();
-    // The initial leader starts as if it had just created the record.
+    // The initial leader starts as if it had just created the lease record.
     if (first == ctx.self) {
         s.memory.phase = Phase::renewing;
         s.memory.acts = true;
@@ -144,12 +145,12 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
 
 void KubernetesLease::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (!is_server(ctx)) {
-        // A restarted process gets a new random identity, which a new `process` number models. The
-        // number is at least the clock's milliseconds, so that it is unique even if the disk was
-        // lost.
+        // In Kubernetes, a restarted process gets a new random identity. Here it gets a new
+        // `process` number instead. The number is at least the current time in milliseconds, so
+        // that it is unique even if the disk was lost.
         s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
-        // Request numbers jump ahead, so that replies to requests from before the crash are
-        // ignored.
+        // Skip the request numbers that the member may have used before the crash, so that it
+        // ignores late replies to those requests.
         s.memory.request = s.disk.process * 1'000'000;
         effects.persist();
         run(s, ctx, effects);
@@ -211,15 +212,15 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
     } else if (is_server(ctx)) {
         effects.note("[has_no_elector] is not running an elector");
     } else if (std::holds_alternative<Run>(command)) {
-        // A cancelled elector runs again immediately, even if its request to release the lease is
-        // still unanswered.
+        // The Run command restarts a cancelled election loop immediately, even if the loop's
+        // request to release the lease is still unanswered.
         if (s.memory.phase == Phase::stopped ||
             (s.memory.phase == Phase::releasing && !s.memory.acts)) {
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
-        // The lease is already being released. Clearing `acts` marks the elector as cancelled, so
-        // that it does not run again after the release.
+        // The member is already releasing the lease. Clearing `acts` marks its election loop as
+        // cancelled, so that the loop does not restart after the release.
         s.memory.acts = false;
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("[cancels_elector] has done its work and cancels its elector");
@@ -262,8 +263,8 @@ void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool al
 
 void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.tried_at = ctx.clock;
-    // In step 1 of client-go's tryAcquireOrRenew, a leader with a valid lease updates the record
-    // without reading it first.
+    // A leader with a valid lease updates the lease record without reading it first (step 1 of
+    // client-go's tryAcquireOrRenew).
     if (is_leader(s, ctx) && is_lease_valid(s, ctx)) {
         Record record = own_record(ctx, s.disk.process, ctx.wall_clock());
         record.acquire_time = s.memory.observed.acquire_time;
@@ -273,7 +274,7 @@ void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects
     get(s, ctx, effects);
 }
 
-// Reads the record, which is step 2 of client-go's tryAcquireOrRenew.
+// Reads the lease record from the API server (step 2 of client-go's tryAcquireOrRenew).
 void KubernetesLease::get(State& s, const Context& ctx, Effects& effects) {
     s.memory.step = Step::get;
     effects.send(server(ctx), Get{++s.memory.request});
@@ -304,8 +305,9 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
         return update(s, ctx, Step::create, record, effects);
     }
     s.memory.resource_version = m.resource_version;
-    // In step 3 of client-go's tryAcquireOrRenew, a member times the lease from the moment at which
-    // it saw the record change. It does not use the timestamps in the record.
+    // A member measures the lease's duration on its own clock, starting when it sees the lease
+    // record change. It ignores the timestamps in the record (step 3 of client-go's
+    // tryAcquireOrRenew).
     if (!same_bytes(s.memory.got, m.record)) {
         s.memory.got = m.record;
         set_observed(s, ctx, m.record);
@@ -319,8 +321,8 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
         }
         return finish_attempt(s, ctx, false, effects);
     }
-    // In step 4 of client-go's tryAcquireOrRenew, the member writes the record, and counts a leader
-    // transition if the holder changes.
+    // Write the lease record. If this member is a new holder, also increment the count of leader
+    // transitions (step 4 of client-go's tryAcquireOrRenew).
     record.leader_transitions = m.record.leader_transitions;
     if (is_leader(s, ctx)) {
         record.acquire_time = m.record.acquire_time;
@@ -395,9 +397,9 @@ void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     try_acquire_or_renew(s, ctx, effects);
 }
 
-// Stops the elector. If the program has cancelled the elector, it has already stopped acting as
-// leader. If the program has missed its renew deadline instead, it keeps acting until client-go's
-// `release` has returned.
+// Stops the member's election loop. `cancelled` is true if the program asked for the stop, and the
+// member then stops acting as leader immediately. Otherwise the member has missed its renew
+// deadline, and it keeps acting until its attempt to release the lease has ended, as in client-go.
 void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     Memory& m = s.memory;
     m.in_loop = false;

@@ -1,9 +1,9 @@
-// Kubernetes' leader election: the leader must keep renewing a record on the API server, or another
-// node takes over.
+// Kubernetes' leader election: the leader must keep renewing a lease record on the API server, or
+// another node takes over. Each member runs client-go's election loop, which is called the elector.
 //
 // Source:      kubernetes/client-go, tools/leaderelection/leaderelection.go (Run, acquire, renew,
-//              tryAcquireOrRenew, release) and resourcelock/leaselock.go, as of Kubernetes 1.31;
-//              controller-runtime for the timeout of a request, half of RenewDeadline.
+//              tryAcquireOrRenew, release) and resourcelock/leaselock.go, as of Kubernetes 1.31.
+//              The timeout of a request, half of RenewDeadline, is from controller-runtime.
 // Modelled:    LeaderElectionRecord with all its fields and its resolution of whole seconds;
 //              optimistic concurrency by resource version; a leader's fast update and the slow path
 //              through Get; JitterUntil and PollImmediateUntil; ReleaseOnCancel; an identity made
@@ -11,16 +11,18 @@
 //              The record holds wall-clock times, but no decision depends on them.
 // Left out:    The callbacks, metrics, the health check, coordinated election (KEP-4355), and an
 //              API server of several replicas.
-// Deviations:  An elector that stops leading runs again immediately. client-go leaves this to the
-//              application, and most exit, which corresponds to a crash and a restart here.
+// Deviations:  An elector that stops leading runs again immediately. client-go leaves this decision
+//              to the application. Most applications exit, which corresponds to a crash and a
+//              restart here.
 // Assumptions: The API server keeps its disk, nobody deletes the lease, and nodes do not pause. The
 //              ratio of the fastest to the slowest clock rate is below LeaseDuration /
 //              (RenewDeadline + RetryPeriod + the duration of one attempt). The comment in
 //              client-go gives it as about LeaseDuration / RenewDeadline.
-// Cost:        The leader costs 2 messages per RetryPeriod. Every other node costs 2 per interval
-//              of RetryPeriod to RetryPeriod (1 + JitterFactor). An election costs 4.
-// Weaknesses:  It does not fence, as its own documentation says. A leader that finds another node's
-//              record keeps acting until its RenewDeadline.
+// Cost:        The leader needs 2 messages per RetryPeriod. Every other node needs 2 messages per
+//              attempt, and waits between RetryPeriod and RetryPeriod * (1 + JitterFactor) before
+//              the next attempt. An election needs 4 messages.
+// Weaknesses:  client-go provides no fencing, as its own documentation says. A leader keeps acting
+//              until its RenewDeadline, even if it sees that another node holds the lease.
 // Scenarios:   tests/scenarios/kubernetes_lease/
 #pragma once
 
@@ -77,7 +79,8 @@ struct KubernetesOptions {
     }
     void validate(NodeId nodes) const;
 
-    /// Returns the range of a candidate's wait between two attempts.
+    /// Returns the shortest and the longest time that a candidate waits between two attempts to
+    /// acquire the lease.
     [[nodiscard]] DurationRange jittered() const {
         return {retry_period, retry_period + Duration{retry_period.ns / 100 * jitter_percent}};
     }
@@ -86,8 +89,8 @@ struct KubernetesOptions {
 struct KubernetesLease {
     using Options = KubernetesOptions;
 
-    /// client-go's LeaderElectionRecord, which the API server stores. `holder` and `process`
-    /// together form the holder's identity.
+    /// The lease record that the API server stores (client-go's LeaderElectionRecord). `holder` and
+    /// `process` together identify the lease holder.
     struct Record {
         NodeId holder = no_node;
         std::int64_t process = 0;
@@ -113,13 +116,15 @@ struct KubernetesLease {
         Record record;
         EL_FIELDS(GetReply, request, found, resource_version, record)
     };
-    /// Creates the record. It fails if the record already exists.
+    /// Asks the API server to create the lease record. The request fails if the record already
+    /// exists.
     struct Create {
         std::int64_t request = 0;
         Record record;
         EL_FIELDS(Create, request, record)
     };
-    /// Replaces the record. It fails unless `resource_version` is still the current version.
+    /// Asks the API server to replace the lease record. The request succeeds only if
+    /// `resource_version` is still the record's current version.
     struct Update {
         std::int64_t request = 0;
         std::int64_t resource_version = 0;
@@ -135,11 +140,12 @@ struct KubernetesLease {
     using Message = std::variant<Get, GetReply, Create, Update, WriteReply>;
 
     // --- commands ---
-    /// Tells a member that its program has finished its work and cancels the elector's context.
+    /// Tells a member to stop its election loop, as a Go program does by cancelling the context
+    /// when its work is done.
     struct Cancel {
         EL_FIELDS(Cancel)
     };
-    /// Tells a member whose elector was cancelled to run it again.
+    /// Tells a member to restart its election loop after a Cancel command.
     struct Run {
         EL_FIELDS(Run)
     };
@@ -151,35 +157,43 @@ struct KubernetesLease {
 
     // --- state ---
     struct Disk {
-        bool exists = false;                ///< on the API server, whether the record exists
-        std::int64_t resource_version = 0;  ///< on the API server, incremented by every write
-        Record record;                      ///< on the API server, the stored record
-        /// On a member, a number that increases at every start. It is part of the member's identity
-        /// as a lease holder.
+        /// Whether the lease record exists. Only the API server uses this field.
+        bool exists = false;
+        /// The version of the lease record, which every write increments. Only the API server uses
+        /// this field.
+        std::int64_t resource_version = 0;
+        Record record;  ///< The stored lease record. Only the API server uses this field.
+        /// A number that increases at every start of a member. The number is part of the member's
+        /// identity as a lease holder.
         std::int64_t process = 0;
         EL_FIELDS(Disk, exists, resource_version, record, process)
     };
     enum class Phase : std::uint8_t { acquiring, renewing, releasing, stopped };
     enum class Step : std::uint8_t { none, fast_update, get, create, update, release };
-    /// The state of a member's elector. The API server does not use it.
+    /// The state of a member's election loop (client-go's LeaderElector). The API server does not
+    /// use this state.
     struct Memory {
         Phase phase = Phase::acquiring;
-        /// Whether the member acts as leader. In client-go, this is the time between the callbacks
-        /// OnStartedLeading and OnStoppedLeading.
+        /// Whether the member acts as leader. In client-go, a member does so from the callback
+        /// OnStartedLeading until the callback OnStoppedLeading.
         bool acts = false;
-        Epoch epoch = 0;  ///< the record's `leader_transitions` when this node last led
-        /// Whether the leader is trying to renew its lease. It retries until the renew deadline.
+        /// The lease record's `leader_transitions` when this member last acquired or renewed the
+        /// lease.
+        Epoch epoch = 0;
+        /// Whether a renewal of the lease is in progress. The leader retries the renewal until it
+        /// succeeds or the renew deadline passes.
         bool in_loop = false;
         Step step = Step::none;    ///< the request whose reply the member is waiting for
-        std::int64_t request = 0;  ///< the number of the latest request
+        std::int64_t request = 0;  ///< the sequence number of the latest request
         /// The local time at which the current attempt to acquire or renew the lease began.
         Instant tried_at;
-        /// The last record that the member has read or written (client-go's observedRecord).
+        /// The last lease record that the member has read or written (client-go's observedRecord).
         Record observed;
         /// The local time at which `observed` was set (client-go's observedTime).
         Instant observed_at;
-        Record got;      ///< The record that the last Get returned (client-go's observedRawRecord).
-        Record written;  ///< the record that the current attempt is writing
+        /// The lease record that the last Get returned (client-go's observedRawRecord).
+        Record got;
+        Record written;                     ///< the lease record that the member is trying to write
         std::int64_t resource_version = 0;  ///< the lease's version at the last read or write
         EL_FIELDS(Memory, phase, acts, epoch, in_loop, step, request, tried_at, observed,
                   observed_at, got, written, resource_version)

@@ -116,8 +116,9 @@ void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
             "just renewed its lease",
             s.disk.holder);
         grant(s, ctx, s.disk.holder, effects);
-        // The crash has lost the time of the holder's last Ask, so the manager ignores any Release
-        // until the holder asks again.
+        // The manager recognises a stale Release by comparing it with the time of the holder's last
+        // Ask. The crash has erased that time, so the manager ignores every Release until the
+        // holder sends a new Ask.
         s.memory.asked_at = Instant::never();
     }
 }
@@ -160,11 +161,11 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
 // --- the manager --------------------------------------------------------------------------------
 
 // The manager grants a free lease to the first node that asks, and renews the lease if its holder
-// asks. The manager times the lease from now, whereas the holder times it from sending the request,
-// so the lease ends first at the holder.
+// asks. The manager counts the lease's duration from now, but the holder counts from when it sent
+// the request. The lease therefore expires earlier for the holder than for the manager.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects) {
-    // The lease may expire at this very instant, before the expiry timer has fired. In that case it
-    // is freed here.
+    // The lease may expire at this very instant, before the expiry timer has fired. In that case,
+    // free the lease now.
     if (ctx.clock >= s.memory.until) {
         set_free(s, ctx, effects);
     }
@@ -183,9 +184,9 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
     effects.send(from, Answer{m.asked_at, s.memory.holder, s.disk.token});
 }
 
-// A holder may crash after it has sent Release, forget the release, and renew the lease before the
-// Release arrives. That holder then acts as leader again, so the manager must ignore the late
-// Release.
+// Frees the lease, unless the holder has renewed it after sending this Release. A holder can do
+// that if it crashes and forgets the release. The holder then acts as leader again, so the manager
+// must ignore the late Release.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.released_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {

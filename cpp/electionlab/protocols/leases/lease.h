@@ -1,5 +1,5 @@
-// Leases for leadership: a manager grants leadership for a limited time. A leader that cannot renew
-// its lease steps down on its own.
+// Election by lease: a lease manager grants leadership for a limited time. A leader that cannot
+// renew its lease steps down on its own.
 //
 // Source:      C. G. Gray, D. R. Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for
 //              Distributed File Cache Consistency", SOSP 1989 (terms, renewal, clocks, the server's
@@ -10,9 +10,9 @@
 //              retrying; recovery of the manager, either from durable grants or by waiting until
 //              any lease must have expired.
 // Left out:    Multiple leases, leases shared by readers, callbacks that ask a holder to release.
-// Deviations:  In the paper, a holder subtracts a bound on clock error from its lease. Here the
-//              bound is on clock rates, so a holder relies on D (1 - rho) / (1 + rho) of a lease of
-//              length D, counted from when it sent the request.
+// Deviations:  In the paper, a holder subtracts a bound on clock error from its lease. Here rho
+//              bounds the error of each clock's rate instead. A holder relies only on the fraction
+//              (1 - rho) / (1 + rho) of its lease, counted from when it sent the request.
 // Assumptions: Every clock runs at a rate within 1 +- rho. All clocks are monotonic, so jumps of
 //              the wall clock have no effect. A holder is not paused between reading its clock and
 //              acting. The manager keeps its disk.
@@ -73,11 +73,13 @@ struct Lease {
     // --- messages ---
     /// A member asks the manager to grant or renew the lease.
     struct Ask {
-        Instant asked_at;  ///< the sender's local time, which the manager only echoes
+        /// The sender's local time when it sent this request. The manager copies the value into its
+        /// answer, and never compares it with its own clock.
+        Instant asked_at;
         EL_FIELDS(Ask, asked_at)
     };
-    /// The manager answers every Ask by naming the current holder. The request was granted if the
-    /// holder is the node that asked.
+    /// The manager's reply to an Ask. The reply names the current lease holder. If that holder is
+    /// the node that asked, the request was granted.
     struct Answer {
         Instant asked_at;  ///< the timestamp of the Ask that this message answers
         /// The current holder. It is `no_node` while a restarted manager waits for any old lease to
@@ -86,8 +88,8 @@ struct Lease {
         Epoch token = 0;  ///< the fencing token of the current or last lease
         EL_FIELDS(Answer, asked_at, holder, token)
     };
-    /// Tells the manager that the holder has stopped acting as leader, and releases the lease with
-    /// this fencing token.
+    /// Gives the lease back to the manager, after the holder has stopped acting as leader. `token`
+    /// is the fencing token of that lease.
     struct Release {
         Epoch token = 0;
         /// The holder's local time at the release. The manager ignores the release if the holder
@@ -97,7 +99,8 @@ struct Lease {
     };
     using Message = std::variant<Ask, Answer, Release>;
 
-    /// Tells the holder to release the lease, and not to ask for it again for one `lease_ttl`.
+    /// Tells the holder to release the lease. The node then waits for `lease_ttl` before it asks
+    /// for the lease again.
     struct Resign {
         EL_FIELDS(Resign)
     };
@@ -109,21 +112,23 @@ struct Lease {
         /// The last fencing token that the manager has granted. It is persisted so that no token is
         /// used twice.
         Epoch token = 0;
-        /// The node that got the last lease. It is stored only if the option `durable_grants` is
-        /// on.
+        /// The node that holds the lease. The manager stores the holder on disk only if the option
+        /// `durable_grants` is on.
         NodeId holder = no_node;
         EL_FIELDS(Disk, token, holder)
     };
     struct Memory {
         NodeId holder = no_node;  ///< the lease holder, as far as this node knows
-        Epoch token = 0;          ///< on a member, the highest fencing token that it has seen
+        Epoch token = 0;          ///< The highest fencing token that this member has seen.
         Instant until;            ///< the local time at which `holder`'s lease is considered over
-        Instant since;            ///< a member ignores answers to requests sent before this time
+        /// A member ignores the answers to any requests that it sent before this local time.
+        Instant since;
         /// Whether the manager has restarted and is waiting for any old lease to expire.
         bool waits = false;
-        /// On a member, the fencing token of the last lease that it released.
+        /// The fencing token of the last lease that this member released.
         Epoch released = 0;
-        Instant asked_at;  ///< on the manager, the timestamp in the holder's latest Ask
+        /// The timestamp in the holder's latest Ask. Only the manager uses this field.
+        Instant asked_at;
         EL_FIELDS(Memory, holder, token, until, since, waits, released, asked_at)
     };
     using State = electionlab::State<Lease>;

@@ -27,9 +27,9 @@ std::int64_t parse_integer(std::string_view digits) {
 }
 NodeId node_in(std::string_view data) { return static_cast<NodeId>(parse_integer(data)); }
 
-// Returns the data to store in the lock znode. For Kafka, this is the holder and the epoch, such as
-// "3 7" for node 3 in epoch 7. For YARN, it is only the holder, because the epoch is the id of the
-// transaction that created the znode.
+// Returns the data to store in the lock znode. Kafka stores the holder and the epoch, such as "3 7"
+// for node 3 in epoch 7. YARN stores only the holder, because it uses the id of the transaction
+// that created the znode as the epoch.
 std::string lock_data(LockFlavour flavour, NodeId node, Epoch epoch) {
     const std::string name = std::to_string(node);
     return flavour == LockFlavour::kafka ? name + " " + std::to_string(epoch) : name;
@@ -108,8 +108,8 @@ void ZkLock::on_restart(State& s, const Context& ctx, Effects& effects) {
     apply_effects<Timer>(work, service_of(ctx), effects);
 }
 
-// With an initial leader, the service starts with that leader holding the lock and all members
-// watching it.
+// Starts the ZooKeeper service. If the run has an initial leader, that leader already holds the
+// lock, and all members already watch the lock znode.
 void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     const LockFlavour flavour = ctx.options.flavour;
     const bool warm = leader != no_node;
@@ -144,9 +144,10 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    // The service creates the leader's session and lock first, in transactions 2 and 3, and then
-    // the other members' sessions in order. A session's id is the number of the transaction that
-    // created it.
+    // Compute the session id that `start_service` gives this member. A session's id is the number
+    // of the transaction that created the session. Transaction 2 creates the leader's session, and
+    // transaction 3 creates the lock. The following transactions create the other members' sessions
+    // in order of node id.
     const bool leads = ctx.self == ctx.initial_leader;
     const SessionId session =
         leads ? 2 : 3 + (ctx.self < ctx.initial_leader ? ctx.self : ctx.self - 1);
@@ -277,7 +278,8 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
     Memory& m = s.memory;
     switch (h.kind) {
         case ClientEvent::Kind::opened:
-        // Read the lock znode, because a request whose reply was lost may have taken the lock.
+        // Read the lock znode to learn who holds the lock. This node itself may hold it, if an
+        // earlier request succeeded but the reply was lost.
         case ClientEvent::Kind::reconnected:
             m.next = Step::read_lock;
             return;
@@ -311,8 +313,8 @@ void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
             m = std::move(fresh);
             effects.cancel_timer(Timer::fence);
             if (gave_up) {
-                // The node closed the session itself to release the lock, so it waits before it
-                // rejoins.
+                // The node closed its own session in order to release the lock. It waits for
+                // `rejoin_delay` before it opens a new session.
                 effects.set_timer(Timer::rejoin, TimerSpec::fixed(ctx.options.rejoin_delay));
             } else {
                 SessionClient(m.client, ctx.options.sessions, work).open(s.disk.starts);
@@ -382,8 +384,8 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         }
         case Step::write_crumb:
             if (r.code != Code::ok) {
-                // Another node has written the breadcrumb znode, so this node must have lost the
-                // lock.
+                // The write failed because another node has changed the breadcrumb, the znode that
+                // names the latest leader. This node must therefore have lost the lock.
                 m.holds = m.is_candidate = false;
                 m.next = Step::read_lock;
                 return;
@@ -395,8 +397,9 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
             m.next = Step::release;
             return;
         case Step::release:
-            // The lock has been deleted, so compete for it again. Only Kafka gets this reply,
-            // because YARN releases the lock by closing the session.
+            // The lock znode has been deleted, so compete for the lock again. Only the Kafka
+            // flavour reaches this case, because the YARN flavour releases the lock by closing the
+            // session.
             m.resigns = m.holds = false;
             m.next = Step::read_lock;
             return;
@@ -419,7 +422,7 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
     const Epoch epoch = epoch_of(ctx.options.flavour, r.data, r.stat->czxid);
     m.holds = r.stat->ephemeral_owner == m.client.session;
     // The node has resigned but still holds the lock, so it releases the lock now. This happens if
-    // the read was sent before the resignation, or if the release was lost.
+    // the node sent this read before it resigned, or if its request to release the lock was lost.
     if (m.holds && m.resigns) {
         m.next = first_resign_step(ctx.options.flavour);
         return;
@@ -430,8 +433,8 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEf
             // Another session holds the lock, so this node has nothing to release.
             m.next = Step::nothing;
         }
-        // If the lock contains this node's own id, it is left over from an earlier session, so
-        // there is no leader.
+        // The lock belongs to another session. If the lock znode still names this node, it is left
+        // over from an earlier session of this node, so nobody leads.
         m.leader = node_in(r.data) == ctx.self ? no_node : node_in(r.data);
         m.epoch = epoch;
         return;

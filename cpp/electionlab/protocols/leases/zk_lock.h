@@ -1,27 +1,29 @@
-// Election by a ZooKeeper lock. All nodes race to create the same znode, the winner leads, and the
-// others watch the znode. Kafka's controller and YARN's active ResourceManager were elected this
-// way.
+// Election by a ZooKeeper lock. All nodes race to create the same znode. The winner leads, and the
+// other nodes watch the znode. Kafka's controller and YARN's active ResourceManager were elected
+// this way.
 //
 // Source:      Hunt et al., USENIX ATC 2010, section 2.4 (simple locks); Apache Kafka before KRaft:
 //              KafkaController.elect and
 //              KafkaZkClient.registerControllerAndIncrementControllerEpoch; Apache Hadoop:
 //              org.apache.hadoop.ha.ActiveStandbyElector.
-// Modelled:    kafka: one multi creates /controller and increments /controller_epoch if its version
-//              is unchanged, so each epoch has at most one controller.
+// Modelled:    kafka: one transaction (a multi) creates /controller and increments
+//              /controller_epoch. It succeeds only if the version of /controller_epoch is
+//              unchanged, so each epoch has at most one controller.
 //              yarn: the new holder reads the breadcrumb, a persistent znode that names the
-//              previous leader. If that is another node, the holder fences it. It writes its own
-//              name before it acts. A leader that resigns removes the breadcrumb to avoid needless
-//              fencing.
+//              previous leader. If the breadcrumb names another node, the holder fences that node.
+//              The holder writes its own name to the breadcrumb before it acts. A leader that
+//              resigns removes the breadcrumb to avoid needless fencing.
 // Left out:    Creating the persistent znodes; effects of fencing outside the election; the
 //              election of partition leaders by Kafka's controller.
-// Deviations:  /controller stores the epoch as well as the node (Kafka's brokers learn it from the
-//              controller's requests). Fencing is a message that the previous leader obeys and
-//              answers. An option decides what happens without an answer (in Hadoop, the list of
-//              fencing methods does).
+// Deviations:  /controller stores the epoch as well as the node, whereas Kafka's brokers learn the
+//              epoch from the controller's requests. Fencing is a message that the previous leader
+//              obeys and answers. The option `unfenced` decides what happens without an answer. In
+//              Hadoop, the list of fencing methods decides this.
 // Assumptions: The service is up and reachable, and keeps its disk. No majority of members is
 //              needed, but fencing must be able to reach the previous leader.
-// Cost:        A leader's death causes n-1 events. kafka then needs 4(n-1) requests with replies,
-//              and yarn 3(n-1) + 2 and a Fence (the winner also reads and watches its own znode).
+// Cost:        A leader's death causes n-1 watch events. kafka then needs 4(n-1) requests with
+//              replies. yarn needs 3(n-1) + 2 such requests and a Fence message, because the winner
+//              also reads and watches its own znode.
 // Weaknesses:  Every change wakes all nodes, and chance decides the winner because there is no
 //              queue. There is no leader while the service is down. An isolated or paused leader
 //              may act after its session has expired.
@@ -40,11 +42,16 @@
 namespace electionlab {
 
 enum class LockFlavour : std::uint8_t {
-    kafka,  ///< taking the lock also increments an epoch znode
-    yarn,   ///< a "breadcrumb" znode names the previous leader, which the new leader fences first
+    /// Kafka's controller election, in which taking the lock also increments an epoch that is
+    /// stored in a second znode.
+    kafka,
+    /// YARN's election, in which a "breadcrumb" znode names the previous leader. The new leader
+    /// fences that node before it starts to act.
+    yarn,
 };
 
-/// What the new holder of the lock does if the previous leader does not answer its Fence message.
+/// What the new holder of the lock does if the previous leader does not confirm that it has
+/// stopped. The holder either leads anyway (`goes_on`) or releases the lock (`gives_up`).
 enum class Unfenced : std::uint8_t { goes_on, gives_up };
 
 struct ZkLockOptions {
@@ -76,21 +83,21 @@ struct ZkLockOptions {
         option("rejoin_delay_ms", self.rejoin_delay,
                "For 'yarn': how long a node waits to rejoin after it releases the lock.");
     }
-    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
+    /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;
 };
 
 struct ZkLock {
     using Options = ZkLockOptions;
 
-    // --- messages, in addition to the service's ---
+    // --- messages between members (the coordination service defines its own messages) ---
     /// Tells the previous leader to stop acting. `epoch` is the id of the transaction that created
     /// the sender's lock znode (its czxid).
     struct Fence {
         Epoch epoch = 0;
         EL_FIELDS(Fence, epoch)
     };
-    /// The answer to Fence, which confirms that the sender is not acting as leader.
+    /// The answer to a Fence message. The sender confirms that it is not acting as leader.
     struct Fenced {
         Epoch epoch = 0;
         EL_FIELDS(Fenced, epoch)
@@ -114,34 +121,42 @@ struct ZkLock {
     /// The requests that a member sends to the service.
     enum class Step : std::uint8_t {
         nothing,
-        read_lock,     ///< read and watch the lock znode, to learn who leads
-        read_epoch,    ///< read the epoch znode (Kafka only)
-        take,          ///< create the lock znode
-        read_crumb,    ///< read the znode that names the previous leader (YARN's "breadcrumb")
-        write_crumb,   ///< write this node's id to the breadcrumb znode (YARN only)
-        remove_crumb,  ///< delete the breadcrumb znode when resigning (YARN only)
-        release,       ///< give up the lock by deleting it (Kafka) or closing the session (YARN)
+        read_lock,   ///< read and watch the lock znode, to learn who leads
+        read_epoch,  ///< read the epoch znode (Kafka only)
+        take,        ///< create the lock znode
+        read_crumb,  ///< read the znode that names the previous leader (YARN's "breadcrumb")
+        /// Write this node's id to the "breadcrumb" znode, which names the latest leader (YARN
+        /// only).
+        write_crumb,
+        /// Delete the "breadcrumb" znode when resigning, so that the next leader need not fence
+        /// this node (YARN only).
+        remove_crumb,
+        release,  ///< give up the lock by deleting it (Kafka) or closing the session (YARN)
     };
     struct Memory {
         /// The volatile state of the coordination service. Members do not use it.
         coordination::ConnectionTable connection_table;
-        /// The member's session with the service. Only members use this field and those below.
+        /// The member's session with the coordination service. This field and all fields below it
+        /// are used only by members, not by the service.
         coordination::Client client;
         Step asked = Step::nothing;  ///< the request in flight
         Step next = Step::nothing;   ///< the request to send once `asked` is answered
-        /// The epoch of the lock that this node holds. With Kafka, while the node is taking the
-        /// lock, this is the previous epoch as read from the epoch znode.
+        /// The epoch of the lock that this node holds. In the Kafka flavour, the field has a second
+        /// use while the node is still taking the lock. It then holds the previous epoch, which the
+        /// node has read from the epoch znode.
         Epoch lock_epoch = 0;
-        /// The version of the znode that the next write must match. That znode is the epoch znode
-        /// for Kafka, and the breadcrumb for YARN. The version is -1 if the znode does not exist.
+        /// The znode version that the node's next conditional write expects, or -1 if the znode
+        /// does not exist. In the Kafka flavour, that write goes to the epoch znode. In the YARN
+        /// flavour, it goes to the "breadcrumb" znode, which names the latest leader.
         std::int64_t version = 0;
         bool holds = false;  ///< whether this node holds the lock
-        /// With YARN, the previous leader whose answer to Fence this node is waiting for.
+        /// The previous leader, while this node waits for that leader to answer a Fence message
+        /// (YARN only).
         NodeId fencing = no_node;
         bool resigns = false;
         bool acts = false;  ///< whether this node acts as leader
-        /// Whether this node is a candidate. It is one if the lock is free, or if it holds the lock
-        /// but does not act as leader yet.
+        /// Whether this node is a candidate. A node becomes a candidate when it sees that the lock
+        /// is free. If it gets the lock, it stays a candidate until it starts to act as leader.
         bool is_candidate = false;
         NodeId leader = no_node;
         Epoch epoch = 0;         ///< the epoch of the known leader

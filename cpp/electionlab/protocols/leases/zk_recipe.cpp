@@ -14,9 +14,9 @@ namespace {
 
 const std::string election = "/election";
 
-// Returns the unique prefix of a znode's name, to which the service appends a sequence number. For
-// example, "3.1.2-n_0000000007" is the second znode that node 3 created after its first start, and
-// has the sequence number 7.
+// Returns a unique prefix for the name of a new znode. ZooKeeper appends a sequence number to the
+// prefix. For example, the name "3.1.2-n_0000000007" means node 3, its first start (`life`), its
+// second attempt to create a znode, and sequence number 7.
 std::string guid_of(NodeId node, std::int64_t life, std::int64_t attempt) {
     return std::to_string(node) + "." + std::to_string(life) + "." + std::to_string(attempt) +
            "-n_";
@@ -34,11 +34,11 @@ std::int64_t number_of(std::string_view name) {
 NodeId node_of(std::string_view name) { return static_cast<NodeId>(parse_integer(name)); }
 std::string path_of(const std::string& name) { return election + "/" + name; }
 
-// A znode's sequence number, and the znode's index in the list of names that getChildren returned.
+// A pair of a znode's sequence number and the znode's index in the list of names from getChildren.
 using Place = std::pair<std::int64_t, std::size_t>;
 
-// Sorts a list of znode names by their sequence numbers. The result is cached, because all members
-// of a large cluster get the same list.
+// Returns the sequence number and list index of each znode name, sorted by sequence number. The
+// result is cached, because all members of a large cluster get the same list.
 const std::vector<Place>& in_order(const SharedList<std::string>& names) {
     static thread_local ListCache<std::string, std::vector<Place>> last;
     return last.of(names, [](const SharedList<std::string>& all) {
@@ -105,7 +105,8 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
         return {Role::leader, ctx.self, m.epoch};
     }
     if (m.is_candidate) {
-        // A candidate has no epoch yet, because it may still find a smaller znode than its own.
+        // A candidate has no epoch yet, because it may still find a znode with a lower sequence
+        // number than its own.
         return {Role::candidate, no_node, 0};
     }
     return {Role::follower, m.leader, m.epoch};
@@ -137,8 +138,8 @@ void ZkRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// With an initial leader, the service starts with a session and a znode for every member, and the
-// leader's znode comes first.
+// Starts the ZooKeeper service. If the run has an initial leader, every member already has a
+// session and a znode, and the leader's znode has the lowest sequence number.
 void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     ServiceEffects work;
     Service service(s.disk.service, s.memory.connection_table, ctx.options.sessions, work);
@@ -251,11 +252,12 @@ void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& 
     Memory& m = s.memory;
     switch (h.kind) {
         case ClientEvent::Kind::opened:
-            // Each new session creates a new znode, which is step 1 of the recipe.
+            // In each new session, the member creates a new znode (step 1 of ZooKeeper's election
+            // recipe). Incrementing `attempts` gives that znode a new name.
             ++m.attempts;
             return;
-        // After a reconnection, list the znodes, because they may have changed and a pending create
-        // may have succeeded.
+        // After a reconnection, list the znodes again. They may have changed in the meantime, and
+        // an unanswered request to create this member's znode may have succeeded.
         case ClientEvent::Kind::reconnected:
             m.must_list = true;
             return;
@@ -306,15 +308,17 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
     switch (std::exchange(s.memory.asked, Asked::nothing)) {
         case Asked::create:
             s.memory.own = m.path.substr(election.size() + 1);
-            // The node has its znode, so it lists all znodes next, which is step 2 of the recipe.
+            // The member's znode now exists, so the member lists all znodes next (step 2 of
+            // ZooKeeper's election recipe).
             s.memory.must_list = true;
             return;
         case Asked::list:
             return on_listing(s, ctx, m.children, work);
         case Asked::exists:
             s.memory.to_watch.clear();
-            // The znode to watch may have been deleted before exists() reached the service. No
-            // watch would ever fire then, so list the znodes again.
+            // The znode that the member wants to watch may have been deleted before the exists()
+            // call reached ZooKeeper. In that case the watch would never fire, so list the znodes
+            // again.
             if (m.code == Code::no_node &&
                 !ctx.options.mutations.has(ZkRecipeMutation::no_recheck_after_exists)) {
                 work.notes.push_back(
@@ -333,9 +337,9 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffe
     }
 }
 
-// Step 3 of the recipe. The owner of the smallest znode leads, and every other node watches its
-// predecessor or the leader. The names are sorted, so the node finds its own znode by binary
-// search.
+// Handles the list of all znodes (step 3 of ZooKeeper's election recipe). The member whose znode
+// has the lowest sequence number leads. Every other member watches either the znode just before its
+// own or the leader's znode. `names` is sorted, so the member finds its own znode by binary search.
 void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::string>& names,
                           ClientEffects& work) {
     Memory& m = s.memory;
@@ -371,8 +375,8 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     const std::vector<Place>& queue = in_order(names);
     const std::string& smallest = names[queue.front().second];
     m.epoch = number_of(smallest) + 1;
-    // A znode with this node's id may be left over from an earlier session, so the id alone does
-    // not make this node the leader.
+    // The first znode may carry this node's id but be left over from an earlier session. A matching
+    // id alone therefore does not make this node the leader.
     m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);
     if (m.own.empty() || m.resigning) {
         return;

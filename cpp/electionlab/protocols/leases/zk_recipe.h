@@ -5,10 +5,11 @@
 //              section Locks on exists() and on the guid; Hunt et al., USENIX ATC 2010, section 2.4
 //              (simple locks without herd effect); Apache Curator's LeaderLatch for details that
 //              the recipe leaves open.
-// Modelled:    The queue of sequential ephemeral znodes; one watch per node, on its predecessor or
-//              on the leader (which the recipe warns against); listing again if exists() finds
-//              nothing; finding a znode by its guid after a lost reply; learning late of session
-//              expiry; stepping down while disconnected; resigning.
+// Modelled:    The nodes form a queue of sequential ephemeral znodes. Each node watches its
+//              predecessor, or optionally the leader (which the recipe warns against). A node lists
+//              the znodes again if exists() finds nothing. After a lost reply, a node finds its
+//              znode by the unique prefix (guid) of the name. A node may learn late that its
+//              session has expired, may step down while it is disconnected, and may resign.
 // Left out:    Creating /election; a second service.
 // Deviations:  None known. The recipe wakes only one node and does not say how the others learn who
 //              leads. Here they list the znodes every `poll_interval` (LeaderLatch.getLeader also
@@ -16,8 +17,8 @@
 //              counts of starts and sessions.
 // Assumptions: The service is up, reachable, and keeps its disk. No majority of members is needed,
 //              and members need not reach each other.
-// Cost:        A leader's death costs 1 event, 1 listing and its reply. If all nodes watch the
-//              leader, it costs n-1 of each, plus a request and a reply for each of n-2 new
+// Cost:        A leader's death costs 1 watch event and 1 round trip to list the znodes. If all
+//              nodes watch the leader, it costs n-1 of each, plus n-2 round trips to set new
 //              watches. Each member also sends a ping, and gets an answer, three times per session
 //              timeout.
 // Weaknesses:  There is no leader while the service is down. An isolated leader is not told that
@@ -48,9 +49,12 @@ enum class WatchedZnode : std::uint8_t {
 
 /// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class ZkRecipeMutation : std::uint8_t {
-    trusts_old_node,  ///< bug: a member takes a znode of its earlier session for its current one
-    no_recheck_after_exists,  ///< bug: a member waits for a znode that exists() did not find
-    forgets_its_node,         ///< bug: a member creates a second znode after a broken connection
+    /// Bug: a member mistakes a znode from its earlier session for its current znode.
+    trusts_old_node,
+    /// Bug: if exists() finds that the znode to watch is already gone, the member still waits for
+    /// the watch to fire.
+    no_recheck_after_exists,
+    forgets_its_node,  ///< bug: a member creates a second znode after a broken connection
 };
 
 struct ZkRecipeOptions {
@@ -81,7 +85,7 @@ struct ZkRecipeOptions {
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
-    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
+    /// Throws `InvalidArgument` if an option is invalid. The error message names the option.
     void validate(NodeId nodes) const;
 };
 
@@ -91,7 +95,8 @@ struct ZkRecipe {
     using Message = coordination::Messages<>;
 
     // --- commands ---
-    /// Tells a member to leave the queue and rejoin it at the end.
+    /// Tells a member to delete its znode and create a new one, which moves the member to the end
+    /// of the queue of candidates.
     struct Resign {
         EL_FIELDS(Resign)
     };
@@ -104,15 +109,16 @@ struct ZkRecipe {
         coordination::Database service;
         EL_FIELDS(Disk, starts, service)
     };
-    /// The request in flight.
+    /// The kind of request that a member has sent to ZooKeeper and that is not yet answered.
     enum class Asked : std::uint8_t { nothing, create, list, exists, remove };
     struct Memory {
         /// The volatile state of the coordination service. Members do not use it.
         coordination::ConnectionTable connection_table;
-        /// The member's session with the service. Only members use this field and those below.
+        /// The member's session with the coordination service. This field and all fields below it
+        /// are used only by members, not by the service.
         coordination::Client client;
         /// Counts the znodes that this node has tried to create since it started. The count is part
-        /// of the unique prefix (guid) by which the node recognises its znode.
+        /// of each znode's name, so that the node can recognise its current znode.
         std::int64_t attempts = 0;
         std::string own;  ///< the name of this node's znode, or empty until the node knows the name
         Asked asked = Asked::nothing;
@@ -120,11 +126,12 @@ struct ZkRecipe {
         bool resigning = false;
         std::string to_watch;  ///< the znode to watch with the next exists() call
         bool acts = false;     ///< whether this node acts as leader
-        /// Whether this node is a candidate. It is one while it checks whether it is next in line,
-        /// after the leader's znode was deleted.
+        /// Whether this node is a candidate. A node becomes a candidate when it learns that the
+        /// leader's znode was deleted. It stays one until it has listed the znodes to find the new
+        /// leader.
         bool is_candidate = false;
-        /// The owner of the znode with the smallest number, as of the last time that this node
-        /// listed the znodes.
+        /// The node whose znode had the lowest sequence number when this node last listed the
+        /// znodes.
         NodeId leader = no_node;
         Epoch epoch = 0;         ///< the sequence number of the leader's znode, plus 1
         std::int64_t woken = 0;  ///< how many watch events this node has received
