@@ -1,5 +1,5 @@
-// Ballots are the numbers by which Paxos orders proposals. No two nodes use the same ballot,
-// because each node appends its own id to the round number.
+// Ballots are the numbers by which Paxos orders proposals. A ballot is a pair of a round number and
+// the proposer's node id, so no two nodes ever use the same ballot.
 //
 // Source: L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 and 2.5
 //         (different proposers choose their numbers from disjoint sets).
@@ -13,7 +13,8 @@ namespace electionlab {
 /// A ballot number. Rounds count from 1, so a ballot of round 0 is lower than every ballot in use.
 struct Ballot {
     std::int64_t round = 0;
-    NodeId node = no_node;  ///< the ballot's proposer, which breaks ties within a round
+    /// The node that proposes this ballot. Its id breaks ties within a round.
+    NodeId node = no_node;
 
     EL_FIELDS(Ballot, round, node)
 
@@ -25,8 +26,8 @@ struct Ballot {
     friend constexpr bool operator>=(const Ballot& a, const Ballot& b) { return !(a < b); }
 
     [[nodiscard]] constexpr bool used() const { return round > 0; }
-    /// Encodes the ballot as one integer with the same ordering. For example, 3002 is round 3 of
-    /// node 2.
+    /// Encodes the ballot as one integer, so that a higher ballot gets a higher integer. For
+    /// example, round 3 of node 2 becomes 3002.
     [[nodiscard]] constexpr Epoch epoch() const { return round * 1000 + node; }
 };
 

@@ -9,7 +9,7 @@ namespace electionlab {
 
 namespace {
 
-// Converts a slot number, which counts from 1, to an index.
+// Converts a slot number (a position in the log, counted from 1) to a zero-based vector index.
 std::size_t slot_index(std::int64_t slot) { return static_cast<std::size_t>(slot - 1); }
 
 bool by_slot(const MultiPaxos::Vote& a, const MultiPaxos::Vote& b) { return a.slot < b.slot; }
@@ -19,7 +19,8 @@ std::int64_t count(const List& list) {
     return static_cast<std::int64_t>(list.size());
 }
 
-// Updates `disk.entries` after a proposal was accepted in `slot`.
+// Brings `disk.entries` in line with `disk.accepted` after the node has accepted a proposal in the
+// log position `slot`.
 void update_entries(MultiPaxos::Disk& disk, std::int64_t slot) {
     const auto entry = [&](std::int64_t index) {
         const auto& [ballot, value] = disk.accepted[slot_index(index)];
@@ -97,8 +98,8 @@ void MultiPaxos::on_message(State& s, const Context& ctx, NodeId from, const Mes
 
 // --- election: phase 1, once for all slots -------------------------------------------------------
 
-// The candidate promises its own ballot immediately and persists that promise, so that it cannot
-// reuse the ballot after a restart.
+// The candidate picks a new ballot. Acting as an acceptor, it immediately promises that ballot and
+// writes the promise to its disk, so that it cannot reuse the ballot after a restart.
 void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     s.disk.promised = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
@@ -148,8 +149,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m,
     }
 }
 
-// Counts a promise and keeps the highest accepted proposal of each slot, because the new leader
-// must propose that value again.
+// Counts a promise from the node `from`. For each log slot, the candidate keeps the reported
+// proposal with the highest ballot, because as leader it must propose that proposal's value again.
 void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepted>& accepted) {
     Memory& m = s.memory;
     // The promises are a set, so a duplicated message counts only once.
@@ -162,8 +163,8 @@ void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepte
     }
 }
 
-// A new leader proposes again the values that phase 1 found, and fills the gaps with no-ops ("Paxos
-// Made Simple", section 3).
+// A new leader proposes every value again that the acceptors reported in phase 1. In a log slot for
+// which no value was reported, it proposes a no-op ("Paxos Made Simple", section 3).
 void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     m.role = Role::leader;
@@ -178,7 +179,8 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     send_heartbeats(s, ctx, effects);
 }
 
-// The node has seen a higher ballot that has no leader yet, so it becomes a follower and waits.
+// The node has seen a higher ballot, but does not know yet whether that ballot's proposer has won.
+// So the node becomes a follower and waits to hear from a leader.
 void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.role == Role::leader) {
         effects.note("[steps_down_higher_ballot] steps down because it sees a higher ballot");
@@ -263,7 +265,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const AcceptReply
     }
 }
 
-// A slot is chosen when more than half of all nodes accepted it under one ballot.
+// The leader counts a log slot as chosen once a majority has accepted the slot's value in the
+// leader's ballot.
 void MultiPaxos::advance_chosen(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     while (m.chosen < count(m.acceptors) &&
@@ -306,8 +309,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& 
         accepted.begin(), accepted.end(), [&](const Accepted& a) { return a.ballot != m.ballot; });
     const std::int64_t held = first_missing - accepted.begin();
     s.memory.chosen = std::max(s.memory.chosen, std::min(held, m.chosen));
-    // The leader does not yet know that these slots are chosen. The earlier replies may have been
-    // lost, so send them again.
+    // Acknowledge again each slot that this node has accepted but that the leader does not yet know
+    // to be chosen. The earlier acknowledgements may have been lost.
     for (std::int64_t slot = std::min(held, m.proposed); slot > 0 && slot > m.chosen; --slot) {
         effects.send(from, AcceptReply{m.ballot, slot});
     }
@@ -366,9 +369,9 @@ bool is_chosen(const AllNodes<MultiPaxos>& nodes, const Vote& vote) {
     return has_quorum(acceptors, nodes.members());
 }
 
-/// Returns whether two different values have ever been accepted in the slot. This rare case is the
-/// only one that requires a search of the acceptors' histories, which is slow because they grow
-/// with every election.
+/// Returns whether two different values have ever been accepted in this log slot. That is rare, and
+/// only then must the caller search the acceptors' histories. The search is slow, because the
+/// histories grow with every election.
 bool disputed(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     const MultiPaxos::Value* seen = nullptr;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -423,9 +426,9 @@ bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
         const auto& entries = nodes.state(node).disk.entries;
         longest = entries.size() > longest->size() ? &entries : longest;
     }
-    // Two different values can have been accepted in a slot only if some node replaced the slot's
-    // value, or if the slot lies beyond the prefix on which all logs agree. Only those slots are
-    // checked.
+    // Only two kinds of slot can have had two different values, so only these are checked. The
+    // first kind are slots in which some node has replaced its value. The second kind are slots
+    // after the common prefix of all logs.
     std::vector<std::int64_t> replaced;
     std::int64_t agreed = INT64_MAX, last = 0;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -453,8 +456,9 @@ Epoch MultiPaxos::term_at(const State& s, std::int64_t slot) {
     return slot <= count(s.disk.accepted) ? s.disk.accepted[slot_index(slot)].ballot.epoch() : 0;
 }
 
-// Checks that two logs have the same value in every slot in which they have the same ballot. Unlike
-// in Raft, such a match says nothing about earlier slots, because slots are independent.
+// Checks Multi-Paxos's form of log matching. If two logs have the same ballot in a slot, they must
+// have the same value in that slot. Unlike in Raft, the earlier slots may still differ, because
+// slots are decided independently.
 bool MultiPaxos::logs_match(const State& a, const State& b) {
     const auto &first = a.disk.entries, &second = b.disk.entries;
     for (std::int64_t slot = std::min(count(first), count(second));

@@ -1,13 +1,15 @@
-// Multi-Paxos: a node becomes leader by completing phase 1 of Paxos once for all slots of a log.
+// Multi-Paxos, which runs one instance of Paxos for each position ("slot") of a log. A node becomes
+// the leader by completing phase 1 of Paxos once for all slots.
 //
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Practice:
 //              T. Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
 //              Renesse and D. Altinbuken, "Paxos Made Moderately Complex", ACM Computing Surveys
 //              47(3), 2015.
-// Modelled:    A distinguished proposer that runs phase 1 once and then phase 2 for each slot;
-//              values found in phase 1 are proposed again, gaps are filled with no-ops; heartbeats;
-//              random or ranked failure timeouts; stepping down for a higher ballot; lost requests
-//              and replies are sent again.
+// Modelled:    The leader (the paper's distinguished proposer) runs phase 1 once, and then phase 2
+//              for each slot. It proposes the values found in phase 1 again, fills gaps with
+//              no-ops, sends heartbeats, and steps down when it sees a higher ballot. Failure
+//              timeouts are random or depend on the node id. Lost requests and replies are sent
+//              again.
 // Left out:    Clients, snapshots, leases of the leader, membership change.
 // Deviations:  Section 3 leaves failure detection open, so heartbeats and timeouts follow common
 //              practice. A promise reports the whole log, and a new leader proposes all of it
@@ -17,7 +19,8 @@
 //              one-way delays.
 // Cost:        An uncontested election takes 2(n-1) messages and n-1 heartbeats. Each value after
 //              that takes 2(n-1) messages.
-// Weaknesses:  A node that cannot hear the leader disturbs it with ever higher ballots.
+// Weaknesses:  A node that cannot hear the leader keeps starting higher ballots, which force the
+//              leader to step down.
 // Scenarios:   tests/scenarios/multi_paxos/
 #pragma once
 
@@ -34,8 +37,8 @@ namespace electionlab {
 
 /// How a node chooses its failure timeout, which is the time that it waits to hear from a leader.
 enum class Patience : std::uint8_t {
-    random,  ///< a new random timeout each time
-    ranked,  ///< a fixed timeout that grows with the node's id
+    random,  ///< The node draws a new random timeout each time.
+    ranked,  ///< The timeout is fixed, and is longer for a node with a higher id.
 };
 
 struct MultiPaxosOptions {
@@ -74,10 +77,11 @@ struct MultiPaxosOptions {
 struct MultiPaxos {
     using Options = MultiPaxosOptions;
     using Nodes = NodeSet<max_ballot_nodes>;
-    using Value = std::optional<std::int64_t>;  ///< a slot's value; empty for a no-op
+    /// The value in one slot of the log. An empty value is a no-op.
+    using Value = std::optional<std::int64_t>;
 
-    /// The highest proposal that an acceptor has accepted in one slot. If the ballot's round is 0,
-    /// the acceptor has accepted nothing in that slot.
+    /// The proposal with the highest ballot that an acceptor has accepted in one slot of the log.
+    /// If the acceptor has accepted nothing in that slot, `ballot.round` is 0.
     struct Accepted {
         Ballot ballot;
         Value value;
@@ -111,19 +115,21 @@ struct MultiPaxos {
     };
     struct Heartbeat {
         Ballot ballot;
-        std::int64_t proposed = 0;  ///< how many slots the leader has proposed in its ballot
+        /// The number of log slots for which the leader has proposed a value in this ballot.
+        std::int64_t proposed = 0;
         /// The leader knows that all slots from 1 up to this one are chosen.
         std::int64_t chosen = 0;
         EL_FIELDS(Heartbeat, ballot, proposed, chosen)
     };
-    /// A follower asks the leader to resend slots, because the follower has accepted only the first
-    /// `held` slots in this ballot.
+    /// A follower's request that the leader resend the slots after slot number `held`. The follower
+    /// has accepted the first `held` slots in this ballot, but lacks the next one.
     struct Missing {
         Ballot ballot;
         std::int64_t held = 0;
         EL_FIELDS(Missing, ballot, held)
     };
-    /// Rejects a message whose ballot is lower than the ballot that the acceptor has promised.
+    /// An acceptor's rejection of a message. The message's `ballot` was lower than the ballot that
+    /// the acceptor has `promised`.
     struct Nack {
         Ballot ballot;
         Ballot promised;
@@ -139,17 +145,18 @@ struct MultiPaxos {
     using Command = std::variant<Propose>;
 
     // --- state ---
-    /// A record that the acceptor once accepted this proposal in this slot.
+    /// One entry of an acceptor's history. It says that the acceptor once accepted `value` in the
+    /// log position `slot` under `ballot`.
     struct Vote {
         std::int64_t slot = 0;
         Ballot ballot;
         Value value;
         EL_FIELDS(Vote, slot, ballot, value)
     };
-    /// The content of one slot, without the ballot. The entry therefore stays the same when a new
-    /// leader proposes the same value again.
+    /// The content of one log slot. It leaves out the ballot, so that the entry stays the same when
+    /// a new leader proposes the same value again.
     struct Entry {
-        bool hole = false;  ///< whether nothing has been accepted in this slot yet
+        bool hole = false;  ///< True if the node has not accepted any value in this slot yet.
         Value value;
         [[nodiscard]] std::string label() const {
             return hole ? "" : value ? std::to_string(*value) : "no-op";
@@ -162,8 +169,10 @@ struct MultiPaxos {
         /// The accepted proposal of each slot, starting with slot 1.
         std::vector<Accepted> accepted;
         // Only the safety checks read the remaining fields.
-        std::vector<Vote> history;          ///< every proposal ever accepted, ordered by slot
-        std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, ascending
+        std::vector<Vote> history;  ///< every proposal ever accepted, ordered by slot
+        /// The slots in which this node has replaced an accepted value with a different value, in
+        /// ascending order.
+        std::vector<std::int64_t> changed;
         /// A copy of `accepted` without the ballots, in the form that the log invariants read.
         Log<Entry> entries;
         EL_FIELDS(Disk, promised, accepted, history, changed, entries)
@@ -175,10 +184,11 @@ struct MultiPaxos {
         std::int64_t chosen = 0;
         std::int64_t round_seen = 0;  ///< the highest round that any Nack has reported
         Nodes promises;  ///< At a candidate, the nodes that have promised the candidate's ballot.
-        /// At a candidate, the highest proposal for each slot that the promises have reported.
+        /// While the node is a candidate, this holds one proposal per log slot. It is the proposal
+        /// with the highest ballot that any promise has reported for that slot.
         std::vector<Accepted> reported;
-        /// At the leader, one set per slot with the nodes that have accepted that slot in the
-        /// leader's ballot.
+        /// While the node leads, this holds one set of nodes per log slot. Each set contains the
+        /// nodes that have accepted the leader's proposal for that slot.
         std::vector<Nodes> acceptors;
         GhostState<Entry, Ballot> ghost;
         EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, ghost)
@@ -189,7 +199,7 @@ struct MultiPaxos {
 
     enum class Timer : std::uint8_t { patience, heartbeat };
 
-    // --- inputs ---
+    // --- functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
@@ -201,8 +211,8 @@ struct MultiPaxos {
         return {s.memory.role, s.memory.leader, s.disk.promised.epoch()};
     }
     static About about();
-    /// Tells the model checker which fields hold epoch numbers, which it may renumber. A ballot's
-    /// `round` is an epoch number, but a ballot's `node` is not.
+    /// Tells the model checker which fields hold round numbers, so that it can renumber them. It
+    /// may renumber a ballot's `round`, but not the ballot's `node`.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }

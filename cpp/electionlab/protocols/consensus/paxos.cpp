@@ -26,8 +26,9 @@ void PaxosOptions::validate(NodeId nodes) const {
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
     }
-    // Each quorum is validated with `unsafe` set, because two quorums of the same phase need not
-    // intersect. The only requirement is that every prepare quorum intersects every accept quorum.
+    // Validate each of the two quorum options separately. Setting `unsafe` skips the check that any
+    // two quorums intersect, because Paxos does not need that within one phase. Paxos only needs
+    // every prepare quorum to intersect every accept quorum, which is checked below.
     for (const auto& [quorum, name] : {std::pair{&prepare_quorum, "prepare_quorum"},
                                        std::pair{&accept_quorum, "accept_quorum"}}) {
         Quorum alone = *quorum;
@@ -59,8 +60,8 @@ About Paxos::about() {
             .epoch_word = "ballot"};
 }
 
-// With an initial leader, every node starts as if it had learned that this leader's value was
-// chosen in the first round.
+// If the run has an initial leader, every node starts as if that leader's value had been chosen in
+// round 1 and the node had already learned this.
 void Paxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         const Ballot first{1, ctx.initial_leader};
@@ -110,8 +111,9 @@ void Paxos::on_message(State& s, const Context& ctx, NodeId from, const Message&
 
 // --- proposer ------------------------------------------------------------------------------------
 
-// Phase 1a. The proposer picks a ballot higher than any that it has seen. It promises that ballot
-// itself and persists the promise, so that it cannot reuse the ballot after a restart.
+// Phase 1a. The proposer picks a ballot higher than any that it has seen. Acting as an acceptor, it
+// promises that ballot and writes the promise to its disk, so that it cannot reuse the ballot after
+// a restart.
 void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     if (s.disk.chosen.made()) {
         return;
@@ -132,8 +134,8 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The proposer receives a promise (phase 1b). It keeps the highest accepted proposal, because it
-// must propose that value.
+// The proposer receives a promise (phase 1b). Of the accepted proposals that the promises report,
+// it keeps the one with the highest ballot, because it must propose that proposal's value.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.phase != Phase::preparing || m.ballot != s.memory.ballot) {
         effects.note("[ignores_promise] ignores a promise that it no longer needs");
@@ -148,8 +150,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effe
     }
 }
 
-// Phase 2a. The proposer asks all acceptors to accept the reported value, or its own if none was
-// reported.
+// Phase 2a. The proposer asks all acceptors to accept a value. If the promises reported an accepted
+// proposal, it must use that proposal's value. Otherwise it uses its own value.
 void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::accepting;
     const bool bound =
@@ -262,8 +264,8 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accepted& m, Eff
 }
 
 // A value is chosen when a quorum has accepted it in one ballot ("Paxos Made Simple", section 2.3).
-// A learner counts acceptances only for the highest ballot that it has seen. This is enough,
-// because every higher ballot proposes an already chosen value again.
+// A learner counts acceptances only for the highest ballot that it has seen. Ignoring lower ballots
+// is safe, because once a value is chosen, every higher ballot proposes the same value.
 void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
                              const Proposal& proposal, Effects& effects) {
     Memory& m = s.memory;
@@ -305,8 +307,9 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
 
 // --- view, invariants and properties -------------------------------------------------------------
 
-// The leader is the node whose id was chosen as the value. A node that has learned the value makes
-// no more promises, so its epoch no longer changes.
+// Returns the node's role, leader and epoch. By default, the values are node ids, and the chosen
+// value names the leader. A node that has learned the chosen value makes no more promises, so its
+// epoch no longer changes.
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {
@@ -351,9 +354,9 @@ bool contains(const std::vector<Paxos::Proposal>& history, const Paxos::Proposal
 }
 
 /// Returns whether a quorum has ever accepted this proposal, according to the acceptors' histories.
-/// With `count_unknown`, two more kinds of node count as having accepted it. One is a node whose
-/// bounded history no longer reaches back to the proposal. The other is a node that has not started
-/// yet, and so has not recorded the initial leader's proposal.
+/// If `count_unknown` is true, a node also counts as an acceptor when its history cannot tell. That
+/// happens in two cases. The history has a limited length, so it may have dropped the proposal. Or
+/// the node has not started yet, so it has not recorded the initial leader's proposal.
 bool is_chosen(const PaxosNodes& nodes, const Paxos::Proposal& proposal, bool count_unknown) {
     Paxos::Nodes acceptors;
     for (NodeId node = 1; node <= nodes.members(); ++node) {

@@ -3,9 +3,10 @@
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 to 2.5;
 //              for separate quorums in the two phases, H. Howard, D. Malkhi and A. Spiegelman,
 //              "Flexible Paxos: Quorum Intersection Revisited", OPODIS 2016.
-// Modelled:    A proposer, an acceptor and a learner in every node; both phases; which nodes
-//              propose what and when; backoff of an overtaken proposer; several ways of learning;
-//              any prepare and accept quorums that intersect.
+// Modelled:    Every node is a proposer, an acceptor and a learner, and runs both phases. Options
+//              set which nodes propose, their values and start times, how long a proposer backs off
+//              after it sees a higher ballot, and how nodes learn the chosen value. The two phases
+//              may use any quorums that intersect.
 // Left out:    More than one decision (see multi_paxos.h), membership change.
 // Deviations:  An acceptor that refuses a request sends a Nack. The paper recommends this but also
 //              allows ignoring the request (2.5). A node that has learned the chosen value stores
@@ -13,7 +14,8 @@
 //              to one quorum.
 // Assumptions: Crash faults and a durable disk. Safety does not depend on timing. Liveness requires
 //              one proposer to be undisturbed for three one-way delays.
-// Cost:        One proposer: 4(n-1) messages, and n-1 more to tell the others.
+// Cost:        With one proposer, choosing a value takes 4(n-1) messages. Announcing the value to
+//              the other nodes takes n-1 more.
 // Weaknesses:  Duelling proposers may overtake each other forever. The chosen leader is never
 //              replaced, even if it crashes.
 // Scenarios:   tests/scenarios/paxos/
@@ -31,9 +33,9 @@ namespace electionlab {
 
 /// How the nodes learn which value was chosen ("Paxos Made Simple", section 2.3).
 enum class Learning : std::uint8_t {
-    announced,  ///< acceptances go to the proposer, which tells all nodes
-    proposer,   ///< acceptors answer the proposer, and no other node is told
-    broadcast,  ///< every acceptor sends its acceptances to all nodes
+    announced,  ///< Acceptors answer the proposer, which then tells all nodes the chosen value.
+    proposer,   ///< Acceptors answer the proposer, and no other node is told.
+    broadcast,  ///< Every acceptor tells all nodes which proposal it has accepted.
 };
 
 /// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
@@ -114,7 +116,8 @@ struct Paxos {
     /// Phase 1b: an acceptor promises to accept no lower ballot.
     struct Promise {
         Ballot ballot;
-        /// The highest proposal that the acceptor has accepted. Its round is 0 if there is none.
+        /// The proposal with the highest ballot that the acceptor has accepted. If the acceptor has
+        /// accepted nothing, `accepted.ballot.round` is 0.
         Proposal accepted;
         EL_FIELDS(Promise, ballot, accepted)
     };
@@ -158,7 +161,9 @@ struct Paxos {
         Phase phase = Phase::idle;  ///< the proposer's progress in its current attempt
         Ballot ballot;              ///< the ballot of the proposer's current or last attempt
         Nodes promises;             ///< the acceptors that have promised `ballot`
-        Proposal reported;  ///< the highest accepted proposal that the promises have reported
+        /// Of the accepted proposals that the promises have reported, this is the one with the
+        /// highest ballot.
+        Proposal reported;
         std::int64_t round_seen = 0;  ///< the highest round that the proposer has heard of
         Ballot heard;     ///< the highest ballot for which the learner has seen an acceptance
         Nodes acceptors;  ///< the acceptors that have accepted the ballot `heard`
@@ -170,7 +175,7 @@ struct Paxos {
 
     enum class Timer : std::uint8_t { propose, backoff, round };
 
-    // --- inputs ---
+    // --- functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
@@ -179,8 +184,8 @@ struct Paxos {
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
-    /// Tells the model checker which fields hold epoch numbers, which it may renumber. A ballot's
-    /// `round` is an epoch number, but a ballot's `node` is not.
+    /// Tells the model checker which fields hold round numbers, so that it can renumber them. It
+    /// may renumber a ballot's `round`, but not the ballot's `node`.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }

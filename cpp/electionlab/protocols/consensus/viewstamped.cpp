@@ -39,8 +39,9 @@ About Viewstamped::about() {
             .epoch_word = "view"};
 }
 
-// Every node knows the group and its first primary, so view 1 starts without any message. With an
-// initial leader, the nodes start in the first view in which that node is primary.
+// The nodes start in view 1 without exchanging any message, because they all know that node 1 is
+// its primary. If the run has an initial leader, they start in the first view in which that leader
+// is the primary.
 void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
     set_view(s, ctx, ctx.initial_leader != no_node ? ctx.initial_leader : 1, effects);
     enter_normal_status(s, ctx, effects);
@@ -106,9 +107,10 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
     advance_commit(s, ctx, effects);
 }
 
-// Returns whether a backup should process a primary's message, and if so restarts the backup's
-// timeout. If the message is from a view that the backup has not entered yet, the backup requests a
-// state transfer instead ("Viewstamped Replication Revisited", section 5.2).
+// Returns whether this backup should process a message from a primary. If so, the backup also
+// restarts its primary timeout. A message from an older view is ignored. If the message is from a
+// view that the backup has not entered yet, the backup asks the sender for that view's state
+// ("Viewstamped Replication Revisited", section 5.2).
 bool Viewstamped::accept_from_primary(State& s, const Context& ctx, NodeId from, Epoch view,
                                       Effects& effects) {
     Memory& m = s.memory;
@@ -156,7 +158,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const PrepareOk&
     }
 }
 
-// An operation is committed once a majority holds it, counting the primary.
+// An operation is committed once a majority of the nodes have it in their logs. The primary counts
+// as one of these nodes.
 void Viewstamped::advance_commit(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     const auto held = [&](std::int64_t number) {
@@ -200,7 +203,7 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Commit& c,
 
 // --- the view change (section 4.2) ---------------------------------------------------------------
 
-// View change, step 1. The node moves to the new view and sends StartViewChange to all others.
+// View change, step 1. The node moves to the new view and sends StartViewChange to all other nodes.
 void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Effects& effects) {
     Memory& m = s.memory;
     set_view(s, ctx, view, effects);
@@ -230,8 +233,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartViewC
     }
 }
 
-// View change, step 2. The node sends DoViewChange once a majority, counting itself, is changing to
-// this view, because then no earlier view can make progress.
+// View change, step 2. The node sends DoViewChange to the new primary once it knows that a majority
+// (including itself) is changing to this view. From then on, no earlier view can make progress.
 void Viewstamped::send_do_view_change(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     if (m.reported || !has_quorum(m.starting.size() + 1, ctx.members)) {
@@ -257,10 +260,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const DoViewChan
     }
 }
 
-// View change, step 3. The new primary takes the log of the node whose status was normal in the
-// latest view (`last_normal`). In a tie, it takes the longest log. That log contains every
-// committed operation, because the majority that has sent its logs overlaps the majority that holds
-// the operation.
+// View change, step 3. The new primary collects the logs of a majority, and adopts the log with the
+// highest `last_normal` (the last view in which its sender operated normally). Among such logs, it
+// takes the longest. The adopted log contains every committed operation, because each committed
+// operation is stored by a majority, and any two majorities overlap.
 void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId from,
                                         const DoViewChange& report, Effects& effects) {
     Memory& m = s.memory;
@@ -338,8 +341,8 @@ void Viewstamped::enter_normal_status(State& s, const Context& ctx, Effects& eff
 
 // --- recovery (section 4.3) ----------------------------------------------------------------------
 
-// Recovery, step 2. A node responds only in normal status. If the recovering node has a later view
-// on its disk, the receiver first changes to that view.
+// Recovery, step 2. A node answers a Recovery message only if its own status is normal. If the
+// message carries a later view than the node's own, the node starts a change to that view instead.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& m,
                      Effects& effects) {
     if (m.view > s.memory.view) {
@@ -356,8 +359,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& 
     effects.send(from, answer);
 }
 
-// Recovery, step 3. The node has recovered once it has enough responses with its current nonce. One
-// of them must come from the primary of the latest view that any response mentions.
+// Recovery, step 3. The node has recovered once it has enough responses that carry its current
+// nonce. The responses must include one from the primary of the highest view that they report.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryResponse& answer,
                      Effects& effects) {
     Found& found = s.memory.found;

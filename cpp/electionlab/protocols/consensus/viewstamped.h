@@ -1,5 +1,6 @@
-// Viewstamped Replication: the view number determines the leader. A view change only agrees on the
-// next view and carries every committed operation into it.
+// Viewstamped Replication, in which the view number determines which node is the leader (the
+// primary). There is no vote among candidates. In a view change, the nodes only agree to move to
+// the next view, and they carry every committed operation over into that view.
 //
 // Source:      B. Oki and B. Liskov, "Viewstamped Replication", PODC 1988; B. Liskov and J.
 //              Cowling, "Viewstamped Replication Revisited", MIT-CSAIL-TR-2012-021, 2012, sections
@@ -9,15 +10,17 @@
 // Modelled:    Normal operation with Prepare, PrepareOk and Commit (the primary's heartbeat), the
 //              view change, recovery with a nonce after a crash, and state transfer.
 // Left out:    Clients and their table, checkpoints, reconfiguration, the service's execution.
-// Deviations:  Views count from 1, and node 1 is the primary of view 1. The paper's f+1 of 2f+1
-//              nodes becomes a majority of any number. Logs are sent whole. A node that learns of a
-//              later view keeps its log until it has the new one (5.2 truncates it first). The
-//              nonce is a counter on disk, which 4.3 offers as an alternative to a clock.
-//              `durable_view` follows the 1988 paper, in which a node writes its view to disk
-//              before announcing it.
-// Assumptions: Crash faults. At most a minority is down or recovering at any time, or the state is
-//              lost for good. Without durable views, no view-change message may still be in flight
-//              after its sender has crashed and recovered.
+// Deviations:  Views count from 1, and node 1 is the primary of view 1. The paper needs f+1 of 2f+1
+//              nodes, whereas this code needs a majority of any number of nodes. Logs are sent
+//              whole. A node that learns of a later view keeps its log until it receives the new
+//              log, whereas section 5.2 truncates the log first. The nonce is a counter on disk,
+//              which section 4.3 offers as an alternative to a clock. The option `durable_view`
+//              follows the 1988 paper, in which a node writes its view to disk before announcing
+//              it.
+// Assumptions: Nodes fail by crashing. At most a minority is down or recovering at any time,
+//              because the state is otherwise lost for good. If `durable_view` is off, every
+//              view-change message must arrive or be lost before its sender has crashed and
+//              recovered.
 // Cost:        A view change of n nodes sends n(n-1) StartViewChange, n-1 DoViewChange and n-1
 //              StartView: (n-1)(n+2), when all are up.
 // Weaknesses:  If the next primary is down or slow, the view change takes one more timeout.
@@ -154,12 +157,13 @@ struct Viewstamped {
     /// The replies that a view change or a recovery has collected so far.
     struct Found {
         Nodes senders;
-        /// During a view change, this is the highest `last_normal` that any DoViewChange has
-        /// reported. During a recovery, it is the highest view in any response.
+        /// During a view change, this is the highest `last_normal` in the DoViewChange messages
+        /// received so far. During a recovery, it is the highest view in the responses received so
+        /// far.
         Epoch view = 0;
         Log log;
         std::int64_t committed = 0;
-        /// During a recovery, whether the primary of `view` has responded.
+        /// Whether a recovering node has received a response from the primary of `view`.
         bool from_primary = false;
         EL_FIELDS(Found, senders, view, log, committed, from_primary)
     };
@@ -169,7 +173,8 @@ struct Viewstamped {
         Epoch last_normal = 0;
         Log log;
         std::int64_t committed = 0;
-        /// At the primary, the number of operations that each node holds.
+        /// While the node is the primary, this holds the number of operations that each node has
+        /// acknowledged, starting with node 1.
         std::vector<std::int64_t> prepared;
         Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
         bool reported = false;  ///< whether this node has sent DoViewChange for this view
@@ -188,14 +193,14 @@ struct Viewstamped {
     static constexpr NodeId primary_of(Epoch view, NodeId members) {
         return static_cast<NodeId>((view - 1) % members) + 1;
     }
-    /// Returns how many responses a recovering node needs. In a cluster of 2f+1 nodes, this is f+1.
-    /// The node may have been part of a quorum before it lost its memory, so the responders must
-    /// include another member of every quorum.
+    /// Returns how many responses a recovering node needs, which is f+1 in a cluster of 2f+1 nodes.
+    /// The node may have been part of any quorum before it lost its memory. With this many
+    /// responses, at least one comes from another member of that quorum.
     static constexpr std::size_t answers_needed(NodeId members) {
         return members - quorum_size(members) + 1;
     }
 
-    // --- inputs ---
+    // --- functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
@@ -213,8 +218,8 @@ struct Viewstamped {
     static LogView<std::int64_t> log(const State& s) {
         return {s.memory.log, s.memory.view, s.memory.committed};
     }
-    /// Returns the view to which a log entry belongs. Entries do not record a view, so the whole
-    /// log belongs to the last view in which the node's status was normal.
+    /// Returns the view to which a log entry belongs. Entries do not store a view number, so every
+    /// entry is attributed to the last view in which the node's status was normal.
     static Epoch term_at(const State& s, std::int64_t) { return s.memory.last_normal; }
 
  private:

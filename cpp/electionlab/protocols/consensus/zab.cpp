@@ -9,8 +9,9 @@ namespace electionlab {
 
 namespace {
 
-// Returns the position of `node` in a list that is sorted by node. No search is needed if the list
-// has an entry for every node.
+// Returns an iterator to the entry of `node` in a list that is sorted by node id, or to the place
+// where that entry belongs. If the list has an entry for every node, a direct lookup replaces the
+// binary search.
 template <class Entries>
 auto place_of(Entries& entries, NodeId node) {
     if (node <= entries.size() && entries[node - 1].node == node) {
@@ -37,9 +38,10 @@ const Entry* find(const std::vector<Entry>& entries, NodeId node) {
     return place != entries.end() && place->node == node ? &*place : nullptr;
 }
 
-// Returns whether two ballots agree. If either sender is still looking for a leader, the votes and
-// their rounds must match exactly. If both senders are following or leading, only the leader and
-// the epoch must match, because these nodes may have decided in different rounds.
+// Returns whether two received votes (ballots) agree. If either sender is still looking for a
+// leader, the votes and their election rounds must match exactly. If both senders have already
+// decided on a leader, only that leader and its epoch must match, because the senders may have
+// decided in different rounds.
 bool same(const Zab::Ballot& a, const Zab::Ballot& b) {
     if (a.state == Zab::Peer::looking || b.state == Zab::Peer::looking) {
         return a.vote == b.vote && a.round == b.round;
@@ -277,9 +279,9 @@ void Zab::send_notifications(State& s, const Context& ctx, Effects& effects) {
     s.memory.votes.put({ctx.self, s.memory.proposal, s.memory.round, Peer::looking});
 }
 
-// A following or leading node answers a node that is looking for a leader with the vote that won.
-// If the receiver is itself still looking, it answers a vote from an older round with its own
-// current vote.
+// Handles a received vote. If this node already follows or leads, and the sender is still looking
+// for a leader, this node replies with the vote that won the election. If both nodes are looking
+// and the sender is in an older round, this node replies with its current vote.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects) {
     if (s.memory.peer != Peer::looking) {
         if (m.state == Peer::looking) {
@@ -295,9 +297,10 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
             s.memory.round, from);
         effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
     }
-    // A received vote postpones this node's resend timer only if the vote is new, and only before
-    // the first resend. Otherwise, nodes that missed this node's vote could keep resending a worse
-    // vote, and so keep this node from ever resending the better one.
+    // Decide whether this vote restarts the timer for resending this node's own vote. The timer
+    // restarts only if the vote is new and this node has not resent its own vote yet, or if the
+    // node was about to finalise the election. Without this limit, nodes that missed this node's
+    // vote could keep sending a worse vote, and this node would never resend its better vote.
     const Ballot* const known = s.memory.votes.find(from);
     const bool news = known == nullptr || !same(*known, {from, m.vote, m.round, m.state});
     const bool postpones = s.memory.finalizing || (news && s.memory.repeated == 0);
@@ -323,8 +326,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
 }
 
 // Handles the vote of a node that is looking for a leader. The receiver ignores a vote from an
-// earlier round, and moves on to a later round. If the vote is better than the receiver's own, the
-// receiver adopts and broadcasts it.
+// earlier election round. If the vote is from a later round, the receiver joins that round. If the
+// vote is better than the receiver's own, the receiver adopts the vote and broadcasts it.
 void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
                   Effects& effects) {
     if (m.round < s.memory.round) {
@@ -365,9 +368,9 @@ void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
 }
 
-// Handles the vote of a node that is already following or leading. Once a quorum names the same
-// leader, and that leader confirms that it leads, the receiver joins it even if the receiver is in
-// a different round.
+// Handles the vote of a node that is already following or leading. The receiver accepts a leader
+// once a quorum names that leader and the leader itself confirms that it leads. The receiver's own
+// election round does not have to match.
 void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
                       Effects& effects) {
     const Ballot ballot{from, m.vote, m.round, m.state};
@@ -386,9 +389,10 @@ void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notificat
     }
 }
 
-// Returns whether the leader that the votes name can be accepted. That leader must itself have
-// reported the state LEADING, because otherwise a crashed leader could be elected again and again.
-// If the votes name this node, they must be from this node's current round.
+// Returns whether this node may accept the leader that the vote in `m` names. If that leader is
+// another node, it must have reported the state LEADING itself. Otherwise a crashed leader could be
+// elected again and again. If the vote names this node, the vote must be from this node's current
+// election round.
 bool Zab::check_leader(const State& s, const Context& ctx, const Ballots& ballots,
                        const Notification& m) {
     if (m.vote.leader == ctx.self) {
@@ -500,8 +504,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
                      m.epoch);
         s.memory.stage = Stage::broadcast;
         if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
-            // Record the new epoch in the winning vote, because the leader and all its followers
-            // must report the same epoch to a node that is looking for a leader.
+            // Store the new epoch in the vote that won the election. The node sends this vote to
+            // any peer that is looking for a leader, and that peer joins only if the leader and its
+            // followers report the same epoch.
             s.memory.decided.peer_epoch = m.epoch;
         }
     }
@@ -510,8 +515,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
     effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
 }
 
-// A ping shows that its sender is alive. A leader that receives one extends the follower's
-// deadline. A follower that receives one restarts its read timeout and answers with a ping.
+// A ping shows that its sender is alive. If the receiver is the leader, it extends the deadline for
+// hearing from that follower. If the receiver is a follower, it restarts its timeout for hearing
+// from the leader, and answers with a ping.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects) {
     if (s.memory.peer == Peer::leading) {
         if (Learner* const l = learner_of(s, from, m.epoch, effects); l != nullptr) {
@@ -589,8 +595,9 @@ auto Zab::learner(State& s, NodeId node) -> Learner* {
     return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
 }
 
-// Returns the leader's record of the sender, or null if the sender is not connected or `epoch` is
-// not the current epoch. A sender that is not connected is answered with Closed.
+// Returns the leader's `Learner` entry for the sender. The result is null if the sender is not
+// connected to this node, in which case the sender is answered with Closed. The result is also null
+// if `epoch` is not the current epoch.
 auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
     Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
     if (found == nullptr) {
@@ -599,8 +606,8 @@ auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Le
     return found != nullptr && epoch == s.memory.epoch ? found : nullptr;
 }
 
-// The leader chooses a new epoch that is higher than every accepted epoch that a quorum has
-// reported. The leader itself is part of that quorum.
+// The leader collects the last accepted epoch from a quorum of nodes, including itself. It then
+// chooses a new epoch that is higher than all of those epochs.
 void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects) {
     if (s.memory.peer != Peer::leading) {
         effects.send(from, Closed{});
@@ -633,8 +640,9 @@ void Zab::choose_epoch(State& s, const Context& ctx, Effects& effects) {
     accept_epoch(s, ctx, effects);
 }
 
-// If a follower's history is newer than the leader's, the election chose wrongly. The leader
-// disconnects that follower rather than truncate its history.
+// Handles a follower's ACKEPOCH. If the follower's history is newer than the leader's, the election
+// has picked the wrong leader. The leader then disconnects the follower, instead of truncating the
+// follower's history.
 void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effects& effects) {
     Learner* const l = learner_of(s, from, m.epoch, effects);
     if (l == nullptr || l->stage != Stage::connecting) {
@@ -724,8 +732,8 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Sends a learner the next message of its handshake, unless the leader has not yet reached the
-// phase to which that message belongs.
+// Sends a follower (a "learner" in ZooKeeper) the next message of its handshake with the leader. If
+// that message belongs to a phase that the leader has not reached yet, nothing is sent.
 void Zab::send_next_step(const State& s, Learner& l, Effects& effects) {
     l.waited = false;
     const Epoch epoch = s.memory.epoch;

@@ -8,18 +8,21 @@
 //              of its server (3.9). Most of this code was read. The papers were not, so their
 //              phases are based on their widely known content. Discovery was compared with
 //              ZooKeeper's published TLA+ specification.
-// Modelled:    Votes ordered by (peer epoch, zxid, server), rounds (the logical clock),
-//              notifications with the sender's state, the quorum and the wait that finalises it,
-//              back-off of repeated notifications, late joiners that find the ensemble, the epoch
-//              agreed on by FOLLOWERINFO, LEADERINFO and ACKEPOCH with both epochs on the disk,
-//              NEWLEADER, ACK, UPTODATE, pings twice a tick, initLimit and syncLimit in ticks.
-//              zab_log.cpp has synchronisation by DIFF, TRUNC or SNAP, and the broadcast phase.
+// Modelled:    The election orders votes by (peer epoch, zxid, server id) and runs in rounds
+//              (ZooKeeper's logical clock). Notifications carry the sender's state, and are
+//              repeated with backoff. A node that sees a quorum waits briefly before it decides,
+//              and a node that starts late finds the existing leader. FOLLOWERINFO, LEADERINFO and
+//              ACKEPOCH agree on the new epoch, and a node stores both its accepted and its current
+//              epoch on disk. NEWLEADER, ACK and UPTODATE complete the handshake. The leader pings
+//              twice per tick, and initLimit and syncLimit are counted in ticks. zab_log.cpp has
+//              synchronisation by DIFF, TRUNC or SNAP, and the broadcast phase.
 // Left out:    Compaction, observers, changes of the ensemble, weights.
 // Deviations:  ZooKeeper uses TCP connections, but here a link may lose, duplicate or reorder
-//              individual messages. Each message therefore carries its epoch, a leader resends each
-//              step to a learner that is silent for a tick, and a sender's vote only grows within a
-//              round. At the longest interval a node resends its vote even if it hears others,
-//              where ZooKeeper resends its last vote when a connection returns.
+//              individual messages. Four rules make up for that. Each message carries its epoch. A
+//              leader resends a handshake message if the learner is silent for a tick. Within a
+//              round, a node never replaces a peer's stored vote with a worse one. After its first
+//              resend, a node keeps resending its vote even while it hears from other nodes,
+//              whereas ZooKeeper resends its last vote when a connection is restored.
 //              `Closed` models a closed connection or port. A node that crashes sends nothing, as
 //              in a power failure, unless it gets the command CloseConnections just before. A node
 //              that restarts closes its old connections.
@@ -27,8 +30,8 @@
 //              includes the DIFF, TRUNC or SNAP, and a follower writes all of it at once. Pings
 //              repeat the commit index. The leader counts its timeouts in its own ticks.
 // Assumptions: Crash faults, a durable disk. Safety does not depend on timing.
-// Cost:        With all n starting at once, (n-1)(2n-1) to n(n-1)(n+1)/2 notifications; then 7(n-1)
-//              messages of discovery and synchronisation.
+// Cost:        If all n nodes start at once, the election takes between (n-1)(2n-1) and
+//              n(n-1)(n+1)/2 notifications. Discovery and synchronisation take 7(n-1) messages.
 // Weaknesses:  A node may wait up to max_notification_interval for a vote to be resent. A follower
 //              that has accepted a higher epoch than the leader's cannot join it.
 // Scenarios:   tests/scenarios/zab/
@@ -59,8 +62,9 @@ struct Zxid {
 /// is.
 struct ZabVote {
     NodeId leader = no_node;
-    Zxid zxid;             ///< the candidate's last transaction
-    Epoch peer_epoch = 0;  ///< the last epoch in which the candidate took part
+    Zxid zxid;  ///< the candidate's last transaction
+    /// The candidate's current epoch, which is the last epoch in which it took part.
+    Epoch peer_epoch = 0;
 
     EL_FIELDS(ZabVote, leader, zxid, peer_epoch)
 };
@@ -76,8 +80,10 @@ constexpr bool better(const ZabVote& a, const ZabVote& b) {
 
 /// Known bugs that the option `mutations` can inject. docs/teaching/museum.md describes each one.
 enum class ZabMutation : std::uint8_t {
-    fle_backward_round,  ///< bug: a node becomes leader on the votes of an earlier election round
-    /// Bug: a follower keeps reporting the epoch in its vote instead of the leader's new epoch.
+    /// Bug: a node becomes the leader by counting votes from an earlier election round.
+    fle_backward_round,
+    /// Bug: after joining a leader, a follower still reports the old epoch from the winning vote,
+    /// instead of the leader's new epoch.
     fle_mixed_epochs,
 };
 
@@ -136,8 +142,8 @@ struct ZabOptions {
     [[nodiscard]] TimerSpec half_tick() const { return TimerSpec::fixed({tick_time.ns / 2}); }
     [[nodiscard]] TimerSpec init_time() const { return TimerSpec::fixed(tick_time * init_limit); }
     [[nodiscard]] TimerSpec sync_time() const { return TimerSpec::fixed(tick_time * sync_limit); }
-    /// Returns how long a node waits before it resends a vote that it has already resent `repeated`
-    /// times.
+    /// Returns how long a node waits before it resends its vote. `repeated` is the number of times
+    /// that the node has already resent the vote.
     [[nodiscard]] TimerSpec notification_interval(std::int64_t repeated) const;
 };
 
@@ -178,8 +184,8 @@ struct Zab {
         Epoch accepted_epoch = 0;
         EL_FIELDS(FollowerInfo, accepted_epoch)
     };
-    /// The leader proposes a new epoch, which is higher than any that a quorum of nodes has
-    /// reported.
+    /// The leader proposes a new epoch. That epoch is higher than all the accepted epochs that the
+    /// leader has collected from a quorum.
     struct LeaderInfo {
         Epoch epoch = 0;
         EL_FIELDS(LeaderInfo, epoch)
@@ -187,9 +193,9 @@ struct Zab {
     /// A follower accepts the new epoch, and reports its current epoch and last zxid.
     struct AckEpoch {
         Epoch epoch = 0;
-        /// Whether this message counts towards the leader's quorum. It does not if the follower had
-        /// already accepted this epoch, because the follower may then have counted for another
-        /// leader.
+        /// Whether this message counts towards the leader's quorum. The flag is false if the
+        /// follower had accepted the same epoch before, because another leader may already have
+        /// counted the follower for that epoch.
         bool counts = false;
         Epoch current_epoch = 0;
         Zxid zxid;
@@ -200,8 +206,10 @@ struct Zab {
         Epoch epoch = 0;
         Zxid zxid;
         Sync sync = Sync::diff;
-        std::int64_t keep = 0;                    ///< how many transactions the follower keeps
-        std::vector<Transaction> transactions{};  ///< the transactions to append after those kept
+        /// The number of transactions that the follower keeps from the start of its own history.
+        std::int64_t keep = 0;
+        /// The transactions that the follower appends after the first `keep` transactions.
+        std::vector<Transaction> transactions{};
         EL_FIELDS(NewLeader, epoch, zxid, sync, keep, transactions)
     };
     struct Ack {
@@ -275,8 +283,9 @@ struct Zab {
         Peer state = Peer::looking;
         EL_FIELDS(Ballot, node, vote, round, state)
     };
-    /// The latest ballot of each node, sorted by node. The class caches the number of agreeing
-    /// ballots, so that counting a vote does not get slower in a larger cluster.
+    /// A collection that holds the latest vote (`Ballot`) received from each node, sorted by node
+    /// id. It caches the number of agreeing ballots, so that counting one more vote takes no longer
+    /// in a larger cluster.
     class Ballots {
      public:
         using value_type = Ballot;
@@ -290,8 +299,8 @@ struct Zab {
             all_.clear();
             agreeing_ = 0;
         }
-        /// Returns how many ballots agree with `ballot`. It recounts only if the previous call
-        /// asked about a different ballot.
+        /// Returns how many stored ballots agree with `ballot`. The count is cached, so it is
+        /// computed again only if the previous call asked about a different ballot.
         std::size_t agreeing_with(const Ballot& ballot);
         friend bool operator==(const Ballots& a, const Ballots& b) { return a.all_ == b.all_; }
         friend void from_value(const Value& value, Ballots& ballots) {
@@ -309,15 +318,15 @@ struct Zab {
         Ballot cached_{no_node, {}, -1};
         std::size_t agreeing_ = 0;  // how many ballots agree with `cached_`
     };
-    /// The leader's record of one learner. "Learner" is ZooKeeper's word for a node that connects
-    /// to the leader.
+    /// The state that the leader keeps about one learner. "Learner" is ZooKeeper's word for a node
+    /// that connects to the leader.
     struct Learner {
         NodeId node = no_node;
         /// The last step of the handshake that the learner has answered, or `gone` if its
         /// connection is closed.
         Stage stage = Stage::connecting;
-        /// The leader disconnects the learner if it has heard nothing from the learner by this
-        /// tick.
+        /// The tick by which the leader must hear from the learner again. After that tick, the
+        /// leader closes the connection.
         std::int64_t deadline = 0;
         bool accepted = false;      ///< whether the learner's ACKEPOCH counts towards the quorum
         bool acknowledged = false;  ///< whether the learner's ACK counts towards the quorum
@@ -325,32 +334,36 @@ struct Zab {
         /// so, the leader resends the message at the next tick.
         bool waited = false;
         std::int64_t held = 0;  ///< how many transactions the learner has acknowledged
-        Zxid zxid{};            ///< the learner's last zxid before synchronisation
+        /// The id of the learner's last transaction, as reported before synchronisation.
+        Zxid zxid{};
         EL_FIELDS(Learner, node, stage, deadline, accepted, acknowledged, waited, held, zxid)
     };
     enum class Phase : std::uint8_t { election, discovery, acceptance, synchronisation, broadcast };
     struct Memory {
         Peer peer = Peer::looking;
         // The next fields are the state of the election (ZooKeeper's FastLeaderElection).
-        Epoch round = 0;   ///< the election round, which ZooKeeper calls the logical clock
-        Vote proposal;     ///< this node's vote in the current round
-        Ballots votes;     ///< the votes received in the current round
-        Ballots ensemble;  ///< the votes of following and leading nodes, from any round
-        /// Whether a quorum agrees with this node's vote, and the node is only waiting in case a
-        /// better vote arrives.
+        Epoch round = 0;  ///< the election round, which ZooKeeper calls the logical clock
+        Vote proposal;    ///< this node's vote in the current round
+        Ballots votes;    ///< the votes received in the current round
+        /// The votes received from nodes that already follow or lead. These votes may be from any
+        /// election round.
+        Ballots ensemble;
+        /// True while a quorum agrees with this node's vote, but the node still waits briefly in
+        /// case a better vote arrives.
         bool finalizing = false;
         std::int64_t repeated = 0;  ///< how often the node has resent its vote in this round
         // The remaining fields are used once the election is decided.
         Vote decided;
         Epoch decided_round = 0;
         Epoch epoch = 0;  ///< the new epoch, once known
-        /// At a follower, the progress of its handshake with the leader.
+        /// While the node follows, this is the progress of its handshake with the leader.
         Stage stage = Stage::connecting;
         std::int64_t refusals = 0;
-        /// At a follower, the ACKEPOCH that it has sent, which is kept so that it can be sent
-        /// again.
+        /// The ACKEPOCH message that this follower has sent. The follower keeps the message in case
+        /// it must send it again.
         AckEpoch accepted;
-        Phase phase = Phase::election;  ///< At the leader, the current phase of Zab.
+        /// While the node leads, this is the phase of Zab that it has reached.
+        Phase phase = Phase::election;
         std::vector<Learner> learners;
         std::int64_t tick = 0;
         bool half = false;
@@ -366,7 +379,7 @@ struct Zab {
 
     enum class Timer : std::uint8_t { notification, finalize, connect, read, phase, tick };
 
-    // --- inputs ---
+    // --- functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options& options, NodeId node);
     /// Returns a node's disk for a run with an initial leader. Every node has that leader's history
     /// and epoch.

@@ -11,8 +11,10 @@ bool is_synchronised(Zab::Stage stage) {
     return stage == Zab::Stage::synchronised || stage == Zab::Stage::broadcast;
 }
 
-// Appends those transactions of `sent` that the history lacks, unless that would leave a gap.
-// `after` is the number of transactions that precede `sent`. Returns whether anything was appended.
+// Appends the transactions of `sent` that the history does not have yet, and returns whether there
+// were any. `after` is the number of transactions that precede `sent` in the leader's history. If
+// this node has fewer than `after` transactions, nothing is appended, because that would leave a
+// gap.
 bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transaction>& sent) {
     const std::int64_t held = disk.history.last_index();
     if (after > held || after <= held - std::ssize(sent)) {
@@ -43,10 +45,11 @@ bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
 
 // --- synchronisation ---
 
-// Builds the NEWLEADER message that brings a follower up to date. The leader knows only the
-// follower's last zxid. If the leader also has transactions of that zxid's epoch, the two histories
-// agree up to the last transaction that both have. Otherwise the leader cannot tell where the
-// histories diverge, so it sends its whole history.
+// Builds the NEWLEADER message that brings a follower up to date. The leader knows only the id
+// (zxid) of the follower's last transaction. If the leader has transactions from the same epoch as
+// that zxid, the two histories agree up to their last common transaction, and the leader sends only
+// the rest. Otherwise the leader cannot tell where the histories diverge, so it sends its whole
+// history.
 auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     const auto& history = s.disk.history;
     const std::int64_t index =
@@ -59,9 +62,9 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     return {s.memory.epoch, s.disk.last_zxid, sync, keep, history.after(keep)};
 }
 
-// Applies the leader's history. A follower that rejoins its current epoch never truncates its own
-// history, because the message may be a delayed one and the follower may have acknowledged more
-// transactions since it was sent.
+// Updates the follower's history from the leader's NEWLEADER message. If the follower is already in
+// the message's epoch, it does not truncate its history. The message may have been delayed, and the
+// follower may have acknowledged more transactions in the meantime.
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
     if (s.disk.current_epoch != m.epoch) {
         if (m.sync == Sync::trunc) {

@@ -98,7 +98,8 @@ auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
     return disk;
 }
 
-// Rejects an `initial_leader` that could not have won an election.
+// Throws `InvalidArgument` if the option `initial_leader` names a node that could not have won an
+// election.
 template <std::size_t MaxNodes>
 static void check_initial_leader(const RaftOptions& options, NodeId leader) {
     if (!options.extensions.may_campaign(leader)) {
@@ -193,9 +194,9 @@ template struct RaftElection<Raft<10240>>;
 template struct Raft<64>;
 template struct Raft<10240>;
 
-// Most simulations run Raft, and spend most of their time in its message and timer handlers.
-// EL_FLAT therefore inlines every function that these two handlers call, except those marked
-// EL_COLD.
+// Most simulations run Raft, and they spend most of their time in the two handlers below. The
+// attribute EL_FLAT speeds these handlers up by inlining every function that they call. Only
+// functions marked EL_COLD are not inlined.
 template <>
 EL_FLAT View ProtocolOf<Raft<64>>::on_message(void* state, const ContextBase& context, NodeId from,
                                               const void* message, EffectBuffer& effects) const {

@@ -8,7 +8,8 @@
 //              beyond Figure 2, such as PreVote and leases, are in extensions.h and off by default.
 // Left out:    Log replication and membership changes. Here a log is just a fixed last term and
 //              index. raft_log.h adds both features to this same election.
-// Deviations:  None are known. Retries (5.1) are off by default, so a candidate just times out.
+// Deviations:  None are known. The paper retries unanswered requests (section 5.1). Here retries
+//              are off by default, so a candidate without enough replies just times out.
 // Assumptions: Nodes fail by crashing, and disks keep their data. Safety does not depend on timing.
 //              Liveness needs broadcast time << election timeout << time between failures (5.6).
 // Cost:        n-1 vote requests and n-1 replies per attempt; the number of attempts is unbounded.
@@ -108,9 +109,9 @@ struct RaftOptions {
     [[nodiscard]] TimerSpec election_timer() const {
         return {election_timeout.min, election_timeout.max, timeout_policy, tick};
     }
-    /// Returns the first part of the election timer, which the option `stickiness_by_ticks` splits
-    /// in two. This part ends one tick before the minimum election timeout, and `remaining_timer`
-    /// covers the rest.
+    /// Returns the first part of the election timer. The option `stickiness_by_ticks` splits that
+    /// timer in two. The first part ends one tick before the minimum election timeout, and
+    /// `remaining_timer` returns the second part.
     [[nodiscard]] TimerSpec timer_before_minimum() const {
         const Duration wait = tick * (election_timeout.min.ns / tick.ns - 1);
         return {wait, wait, timeout_policy, tick};
@@ -120,7 +121,8 @@ struct RaftOptions {
             election_timeout.max.ns / tick.ns - election_timeout.min.ns / tick.ns;
         return {tick, tick * (extra + 1), timeout_policy, tick};
     }
-    /// The leader's timeout for CheckQuorum and for a leadership transfer.
+    /// Returns the timeout that a leader uses for two purposes. It is the time between two
+    /// CheckQuorum checks, and the time limit of a leadership transfer.
     [[nodiscard]] TimerSpec quorum_timer() const {
         return TimerSpec::fixed(extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout
                                                                  : election_timeout.min);
@@ -147,7 +149,7 @@ struct RaftMessages {
         EL_FIELDS(Heartbeat, term)
     };
     struct HeartbeatReply {
-        /// The follower's term. A leader with an older term steps down when it sees this.
+        /// The follower's term. If this term is newer than the leader's, the leader steps down.
         Term term = 0;
         EL_FIELDS(HeartbeatReply, term)
     };
@@ -161,7 +163,9 @@ struct RaftMessages {
         EL_FIELDS(PreVoteRequest, next_term, last_log)
     };
     struct PreVoteReply {
-        Term term = 0;  ///< The voter's term. A refused pre-candidate with an older term adopts it.
+        /// The voter's term. If the PreVote is refused and this term is newer than the receiver's,
+        /// the receiver adopts this term.
+        Term term = 0;
         Term next_term = 0;  ///< The `next_term` of the request that this reply answers.
         bool granted = false;
         EL_FIELDS(PreVoteReply, term, next_term, granted)
@@ -193,14 +197,14 @@ struct RaftMessages {
     };
 
     // --- Commands that a client sends to the leader ---
-    /// Asks the leader to hand over to the node `to`. If a transfer is in progress, the new target
-    /// replaces the old one, but the timeout does not restart.
+    /// Asks the leader to transfer its leadership to the node `to`. If a transfer is already in
+    /// progress, `to` becomes the new target, but the transfer's timeout does not restart.
     struct TransferLeadership {
         NodeId to = no_node;
         EL_FIELDS(TransferLeadership, to)
     };
-    /// Cancels a leadership transfer. If the target was already sent TimeoutNow, it may still run
-    /// for election.
+    /// Cancels a leadership transfer. The target may still run for election if the leader has
+    /// already sent it TimeoutNow.
     struct CancelTransfer {
         EL_FIELDS(CancelTransfer)
     };
@@ -212,9 +216,9 @@ struct RaftMessages {
 template <class P>
 struct RaftExtensions;
 
-/// The rules of the election, which election_rules.h defines and explains. P is the protocol that
-/// uses these rules, and it supplies the log and the members. The functions that P must provide are
-/// listed at the end of the struct `Raft`.
+/// Declares the rules of Raft's election, which election_rules.h defines and explains. P is the
+/// protocol that uses these rules (`Raft` or `RaftLog`). P supplies the log and the members,
+/// through the functions that are listed at the end of the struct `Raft`.
 template <class P>
 struct RaftElection : RaftMessages {
     using State = typename P::State;
@@ -249,8 +253,8 @@ struct RaftElection : RaftMessages {
     EL_HOT static void on_election_timeout(State& s, const Context& ctx, Effects& effects);
 
     // --- Rules for candidates ---
-    /// `by_transfer` is true if the leader has asked this node to take over (Ongaro's thesis,
-    /// section 3.10).
+    /// Starts an election. `by_transfer` is true if the leader has asked this node to take over
+    /// (Ongaro's thesis, section 3.10).
     static void become_candidate(State& s, const Context& ctx, Effects& effects,
                                  bool by_transfer = false);
     static void count_own_vote(State& s, const Context& ctx);
@@ -303,8 +307,9 @@ struct Raft : RaftMessages {
         Role role = Role::follower;
         NodeId leader = no_node;
         NodeSet<MaxNodes> votes;  ///< At a candidate, the nodes that voted for it in this term.
-        /// At a candidate, the nodes that have replied to its vote request, and so need no retry.
-        /// At a leader with CheckQuorum, the nodes that have replied since the last quorum check.
+        /// The nodes that have replied to this node. A candidate records the replies to its vote
+        /// request, so that it retries only the other nodes. A leader with CheckQuorum records the
+        /// replies since its last quorum check.
         NodeSet<MaxNodes> answered;
         RaftExtensionMemory<MaxNodes> extensions;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions)
@@ -313,14 +318,15 @@ struct Raft : RaftMessages {
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    /// A leader has no election timeout. With CheckQuorum, it uses the election timer for the
-    /// quorum timeout, as etcd does.
+    /// The timers of a node. A leader has no election timeout, so with CheckQuorum it reuses
+    /// `Timer::election` to schedule its quorum checks, as etcd does.
     using Timer = RaftTimer;
 
-    // --- Inputs ---
+    // --- Functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options& options, NodeId node);
-    /// Returns a node's disk for a run that starts with an `initial_leader`. Every node has voted
-    /// for that leader, in a term one above the highest initial term.
+    /// Returns a node's initial disk for a run that starts with an elected leader
+    /// (`initial_leader`). Every node has voted for that leader. The term of that vote is the
+    /// highest initial term plus one.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         Election::on_start(s, ctx, effects);
@@ -342,16 +348,17 @@ struct Raft : RaftMessages {
     }
     static About about();
     static WriteRules write_rules(const Options& options);
-    /// Tells the model checker which fields hold terms that it may renumber. The terms of log
-    /// entries are excluded, because the options set them to fixed values.
+    /// Tells the model checker which fields hold terms, so that it can renumber them. The terms of
+    /// log entries must not be renumbered, because the options set them to fixed values.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return of != "LogEnd" &&
                (field == "current_term" || field == "term" || field == "next_term");
     }
     static constexpr std::array<Invariant<Raft>, 3> invariants();
 
-    /// Whether the model checker may treat the nodes as interchangeable. This is not allowed if the
-    /// options give the nodes different roles, logs, terms or weights.
+    /// Whether the model checker may treat the nodes as interchangeable (symmetry reduction). The
+    /// nodes are not interchangeable if the options give them different roles, priorities, logs,
+    /// terms or voting weights.
     static bool symmetric(const Options& options) {
         return options.extensions.nodes_are_equal() && options.logs.empty() &&
                options.terms.empty() && !options.has(RaftMutation::answers_counted) &&
@@ -370,7 +377,7 @@ struct Raft : RaftMessages {
     static bool is_quorum(const State&, const Context& ctx, const NodeSet<MaxNodes>& nodes) {
         return ctx.options.extensions.is_quorum(nodes, ctx.members);
     }
-    /// Returns the number of voters, which the trace shows in notes such as "has 2 of 5 votes".
+    /// Returns the number of voters. The number appears in trace notes such as "has 2 of 5 votes".
     static NodeId voter_count(const State&, const Context& ctx) { return ctx.members; }
     static bool all_are_voters(const Context& ctx) {
         return ctx.options.extensions.non_voters.empty();
@@ -387,18 +394,19 @@ struct Raft : RaftMessages {
         return ctx.options.extensions.nodes_are_equal() ||
                ctx.options.extensions.may_campaign(node);
     }
-    /// Whether the leader may serve reads, which requires that it knows all committed entries.
+    /// Whether the leader may serve reads. A leader must first know all committed entries, but
+    /// `Raft` has no replicated log, so the answer is always yes.
     static bool may_read(const State&, const Context&) { return true; }
-    /// `FollowerReply` is the reply to a heartbeat. `needs_replies` says whether such a reply can
-    /// have any effect if it is from the current term.
+    /// `FollowerReply` is the type of a follower's reply to a heartbeat. `needs_replies` returns
+    /// whether a reply from the current term can have any effect on the node that receives it.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
         return ctx.options.extensions.uses_replies();
     }
     /// Whether a follower's log is complete enough for it to take over the leadership.
     static bool has_caught_up(const State& s, const Context& ctx, NodeId follower);
-    /// Returns the kinds of message that count as heartbeats for the option
-    /// `heartbeats_wait_for_disk`.
+    /// Returns a bit mask of the message types that count as heartbeats. If the option
+    /// `heartbeats_wait_for_disk` is off, a node may send these messages during a disk write.
     static std::uint64_t heartbeat_kinds();
     /// Called just before a new leader's first heartbeat.
     static void on_elected(State&, const Context&, Effects&) {}

@@ -2,9 +2,10 @@
 // the AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. The
 // state and the messages are declared in election.h.
 //
-// To read plain Raft, skip two kinds of call. With the default options they change nothing.
-//   Extensions::...  PreVote, CheckQuorum, leases and others; see extension_rules.h.
-//   Bug::...         An injectable bug that is off unless `mutations` names it; see mutations.h.
+// To read plain Raft, skip the following two kinds of call. With the default options, they change
+// nothing.
+//   Extensions::...  Optional features such as PreVote and leases; see extension_rules.h.
+//   Bug::...         A bug that the option `mutations` can inject; see mutations.h.
 //
 // The template parameter P is `Raft` for the election alone, or `RaftLog` for the whole protocol.
 #pragma once
@@ -79,8 +80,9 @@ bool RaftElection<P>::accepts_log(const RaftOptions& options, const LogEnd& cand
 
 // --- AppendEntries RPC ---------------------------------------------------------------------------
 
-// A heartbeat is an AppendEntries without entries (Raft paper, section 5.2), so its receiver only
-// checks the term. The receiver's other steps concern the log, and are in replication_rules.h.
+// A heartbeat is an AppendEntries RPC without entries (Raft paper, section 5.2), so its receiver
+// only checks the term. The remaining steps of that RPC concern the log, and are in
+// replication_rules.h.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                          Effects& effects) {
@@ -199,8 +201,9 @@ void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& 
     }
 }
 
-// In Figure 2 of the Raft paper, every node may run for election. A learner or a removed member may
-// not, so it needs no election timer.
+// Returns whether this node needs an election timer. A node needs the timer if it may run for
+// election, so a learner or a removed member normally has none. If the nodes have priorities, every
+// node that can grant votes needs the timer too (see `need_election_timer`).
 template <class P>
 bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
     return P::may_campaign(s, ctx, ctx.self) || Extensions::need_election_timer(ctx) ||
@@ -311,8 +314,8 @@ void RaftElection<P>::send_heartbeats(State& s, const Context& ctx, Effects& eff
     effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
 }
 
-// Plain Raft uses only the term of a heartbeat's reply, and `on_message` has already handled the
-// term. Only extensions such as CheckQuorum use the reply for more.
+// Handles the reply to a heartbeat. Plain Raft needs only the reply's term, which `on_message` has
+// already checked. So the reply is just passed on to extensions such as CheckQuorum.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
                          Effects& effects) {
@@ -378,8 +381,8 @@ void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) 
     await_leader(s, ctx, effects);
 }
 
-// With `initial_leader`, a run starts as if every node had just handled that leader's first
-// heartbeat.
+// Starts a node in a run that begins with an elected leader (`initial_leader`). The run starts as
+// if every follower had just handled that leader's first heartbeat.
 template <class P>
 void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& effects) {
     s.memory.leader = ctx.initial_leader;
@@ -401,8 +404,8 @@ void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& e
 template <class P>
 bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message& message) {
     if (!ctx.options.mutations.empty()) {
-        // Some injected bugs lower the term or count old replies, so with a bug any reply may still
-        // matter.
+        // If any bug is injected, no reply counts as stale, because some bugs lower a node's term
+        // or count old replies.
         return false;
     }
     const Term current = s.disk.current_term;

@@ -1,9 +1,10 @@
 // The rules of Raft's extensions: PreVote, CheckQuorum, leadership transfer, reads, withheld votes
 // and priorities. extensions.h has their options, sources and deviations.
 //
-// The file starts with the hooks that the basic rules in election_rules.h call. Each hook is
-// inlined and only tests whether its extension is switched on. Most other functions are marked
-// EL_COLD, which keeps them out of the code that runs for every message.
+// The file starts with the hooks, which are the functions that the basic rules in election_rules.h
+// call. A hook is inlined, and does little more than test whether its extension is switched on.
+// Most other functions are marked EL_COLD so that they are not inlined into the code that runs for
+// every message.
 #pragma once
 
 #include <algorithm>
@@ -27,8 +28,9 @@ struct RaftExtensions : RaftMessages {
 
     // --- Hooks for messages ----------------------------------------------------------------------
 
-    /// Returns whether the node ignores a vote request because it still has a leader. The node then
-    /// does not even adopt the request's term (Ongaro's thesis, section 4.2.3).
+    /// Returns whether the node ignores the message. Only a vote request can be ignored, and only
+    /// while the node believes that a leader is alive. The node then does not even adopt the
+    /// request's term (Ongaro's thesis, section 4.2.3).
     template <class Kind>
     EL_HOT static bool ignore_message(State& s, const Context& ctx, NodeId from, const Kind& m,
                                       Effects& effects) {
@@ -45,9 +47,9 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the message grants a PreVote. A pre-candidate does not adopt the term of
-    /// such a message, because adopting a term would end the campaign that the sender has just
-    /// agreed to.
+    /// Returns whether the message grants a PreVote. The receiver does not adopt the term of such a
+    /// reply. Adopting a newer term would cancel the receiver's PreVote campaign, although the
+    /// sender has just supported that campaign.
     template <class Kind>
     EL_HOT static bool is_granted_pre_vote(const Kind& m) {
         if constexpr (std::same_as<Kind, PreVoteReply>) {
@@ -56,7 +58,8 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns false if this node is not a voter, or if the candidate's priority is too low.
+    /// Returns whether this node may vote for `candidate`. It may not if it is a non-voter, or if
+    /// the candidate's priority is too low.
     EL_HOT static bool allow_vote(const State& s, const Context& ctx, NodeId candidate,
                                   Effects& effects) {
         return ctx.options.extensions.nodes_are_equal() ||
@@ -76,8 +79,9 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    /// Sends a PreVoteRequest instead of a VoteRequest if the node is a pre-candidate, or a
-    /// TransferVoteRequest if the leader has asked it to take over. Returns whether it sent either.
+    /// Sends a special request in place of the ordinary VoteRequest, and returns whether it did so.
+    /// A pre-candidate sends a PreVoteRequest. The target of a leadership transfer sends a
+    /// TransferVoteRequest.
     EL_HOT static bool replace_vote_request(const State& s, const Context& ctx, bool is_retry,
                                             Effects& effects) {
         if (!s.memory.extensions.pre_candidate && !s.memory.extensions.transferred) {
@@ -125,8 +129,8 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the separate failure detector has handled the heartbeat timeout. The
-    /// detector uses the same timer as Raft's heartbeats.
+    /// Returns whether the option `failure_detector` is on, in which case the detector handles the
+    /// heartbeat timeout. The detector and Raft's heartbeats share one timer.
     EL_HOT static bool handle_heartbeat_timeout(State& s, const Context& ctx, Effects& effects) {
         if (!ctx.options.extensions.failure_detector) {
             return false;
@@ -135,9 +139,10 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    /// With priorities, even a voter that may not run for election needs an election timer. Each
-    /// timeout lowers the priority that the voter demands of a candidate, so without timeouts the
-    /// voter might never vote for anybody.
+    /// Returns whether the option `priorities` makes this node need an election timer, even if the
+    /// node never runs for election. A voter refuses candidates below a certain priority, and each
+    /// election timeout lowers that threshold. Without the timer, the voter might refuse every
+    /// candidate forever.
     EL_HOT static bool need_election_timer(const Context& ctx) {
         return !ctx.options.extensions.priorities.empty() && P::can_grant_votes(ctx);
     }
@@ -147,8 +152,9 @@ struct RaftExtensions : RaftMessages {
         return ctx.options.extensions.failure_detector;
     }
 
-    /// Sets the election timer, lengthened by any backoff, and returns true. If the options rule
-    /// out a backoff (`fast_path`), it returns false instead, and the caller sets the timer.
+    /// Sets the election timer, including any backoff after failed elections, and returns true. If
+    /// `fast_path` is set, there is never a backoff. The function then only returns false, and the
+    /// caller sets the ordinary timer.
     EL_HOT static bool set_timer_with_backoff(const State& s, const Context& ctx,
                                               Effects& effects) {
         if (ctx.options.extensions.fast_path) {
@@ -166,20 +172,22 @@ struct RaftExtensions : RaftMessages {
         Vendor::start_detector(ctx, effects);
     }
 
-    /// The node may have acknowledged a leader's lease just before it crashed. To keep that lease
-    /// safe, the restarted node withholds its vote as if it had just heard from a leader.
+    /// Just before it crashed, the node may have acknowledged a heartbeat on which a leader's lease
+    /// depends. To keep that lease safe, the restarted node withholds its vote as if it had just
+    /// heard from a leader.
     static void on_restart(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.reads == ReadPolicy::lease) {
             record_leader_contact(s, ctx, effects);
         }
     }
 
-    /// With `stickiness_by_ticks`, a node restarts its tick count in each new term, as etcd does.
+    /// With the option `stickiness_by_ticks`, a node that enters a new term stops withholding its
+    /// vote and restarts its election timer, as etcd does.
     static void on_new_term(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.stickiness_by_ticks) {
             forget_leader(s, ctx);
-            // A node that never runs for election was using the election timer only to count ticks
-            // since it last heard from the leader, so it no longer needs the timer.
+            // A node that never runs for election uses the election timer only to measure how long
+            // it withholds its vote. That period has just ended, so cancel the timer.
             if (!Election::has_election_timer(s, ctx)) {
                 effects.cancel_timer(Timer::election);
             }
@@ -230,11 +238,12 @@ struct RaftExtensions : RaftMessages {
                (s.memory.extensions.withholds && ctx.clock < s.memory.extensions.withholds_until);
     }
 
-    // Returns whether the node withholds its vote from a candidate of `term`. Normally it does so
-    // only if that term is newer than its own. However, the node may already have learned the
-    // candidate's term from another message, such as a late reply. With leases, the node withholds
-    // its vote in that case too, because the previous leader's lease relies on this node not
-    // voting.
+    // Returns whether the node withholds its vote from a candidate of `term`. The node does so if
+    // it believes that a leader is alive and `term` is newer than its own term.
+    //
+    // Leases need one more case. The node may already have adopted `term` from another message,
+    // such as a late reply, without voting or finding a leader in that term. The node must still
+    // withhold its vote, because the previous leader's lease relies on that.
     EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term) {
         const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
                                   s.memory.leader == no_node;
@@ -256,9 +265,11 @@ struct RaftExtensions : RaftMessages {
         cancel_pre_vote(s, effects);
     }
 
-    // With `stickiness_by_ticks`, the election timer is a node's only way to count ticks, so the
-    // timer first expires one tick before the minimum election timeout. The node then withholds its
-    // vote for one more tick, and sets the timer to the rest of the timeout.
+    // Handles the first of the two expiries of the election timer under the option
+    // `stickiness_by_ticks`. That option makes a node withhold its vote for a number of ticks,
+    // which the node counts with its election timer. The first expiry comes one tick before the
+    // minimum election timeout. The node now withholds its vote for one more tick, and sets the
+    // timer to the rest of the timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[leader_lease_expires] has not heard from its leader for an election timeout minus "
@@ -269,7 +280,8 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    /// With `stickiness_by_ticks`, a node that knows no leader does not withhold its vote.
+    /// Called when the node no longer knows a leader. With the option `stickiness_by_ticks`, the
+    /// node then stops withholding its vote.
     static void forget_leader(State& s, const Context& ctx) {
         if (ctx.options.extensions.stickiness_by_ticks) {
             stop_withholding(s);
@@ -305,10 +317,10 @@ struct RaftExtensions : RaftMessages {
                                                        : ctx.options.extensions.top_priority();
     }
 
-    // A node runs for election only if its own priority is at least its target priority, which is
-    // the lowest priority that it accepts in a candidate. At the first election timeout, the target
-    // is the highest priority in the cluster. Each further timeout lowers the target by a fifth or
-    // by 10, whichever is more.
+    // Handles an election timeout, and returns true if the node must leave the election to other
+    // nodes. A node may run for election only if its own priority is at least `target`. At the
+    // first timeout, `target` is the highest priority in the cluster. Each further timeout lowers
+    // `target` by 20% or by 10, whichever is more.
     EL_COLD static bool defers_to_higher_priority(State& s, const Context& ctx, Effects& effects) {
         std::int64_t& target = s.memory.extensions.target_priority;
         if (target == 0) {
@@ -333,8 +345,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- PreVote (thesis, 9.6) -------------------------------------------------------------------
 
-    // The node becomes a pre-candidate. It asks whether the others would vote for it in the next
-    // term, but does not increment its term yet.
+    // The node becomes a pre-candidate. It asks the other nodes whether they would vote for it in
+    // the next term, but it does not increment its term yet.
     EL_COLD static void start_pre_vote(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[starts_pre_vote] has not heard from a leader in time, so it asks who would vote for "
@@ -385,8 +397,8 @@ struct RaftExtensions : RaftMessages {
         send(request);
     }
 
-    // Granting a PreVote does not commit the node to anything. The node changes neither its term
-    // nor its vote, and does not restart its election timer.
+    // Handles a PreVote request. Granting a PreVote is not binding, so the node changes neither its
+    // term nor its vote, and does not restart its election timer.
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
                            Effects& effects) {
         if (Bug::prevote_ignores_lower_term(s, ctx, m.next_term)) {
@@ -427,7 +439,8 @@ struct RaftExtensions : RaftMessages {
         if (!s.memory.extensions.pre_candidate || m.next_term != s.disk.current_term + 1) {
             return;
         }
-        // PreVote may have been switched off during the campaign, in which case the campaign ends.
+        // The option `pre_vote` can be switched off during a run. If that has happened, the node
+        // stops being a pre-candidate.
         if (!ctx.options.extensions.pre_vote) {
             return end_pre_vote(s, effects);
         }
@@ -451,8 +464,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- CheckQuorum (thesis, 6.2) ---------------------------------------------------------------
 
-    // The leader runs this check at every quorum timeout. The leader steps down unless a quorum has
-    // replied since the previous check.
+    // The leader runs this check each time its quorum timeout expires. If no quorum has replied
+    // since the previous check, the leader steps down.
     EL_COLD static void check_quorum(State& s, const Context& ctx, Effects& effects) {
         if (!P::is_quorum(s, ctx, s.memory.answered)) {
             effects.note(
@@ -513,8 +526,9 @@ struct RaftExtensions : RaftMessages {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
         ext.transfer_to = command.to;
-        // The leader gives up its lease for the rest of the term, because TimeoutNow may reach the
-        // target at any later time.
+        // The leader gives up its lease for the rest of the term. TimeoutNow may be delayed, so the
+        // target could start an election at any later time, and voters would not withhold their
+        // votes from it.
         if (!Bug::transfer_keeps_lease(ctx)) {
             ext.lease_given_up = true;
             ext.leased = false;
@@ -598,8 +612,9 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    // A read needs a round of heartbeats that starts after the read arrived. An earlier round does
-    // not prove that the node still led at the time of the read.
+    // Makes a read wait until a quorum confirms that this node still leads. The confirmation must
+    // come from heartbeats that were sent after the read arrived, because earlier heartbeats do not
+    // prove that the node still led at that time.
     static void confirm_read(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (ext.rounds.open != 0) {
@@ -628,9 +643,9 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    // A round of heartbeats is open until a quorum has acknowledged it. The leader then knows that
-    // no newer leader was elected before it sent that round, so it can renew its lease and answer
-    // the waiting reads.
+    // Completes the pending round of heartbeats if a quorum has acknowledged it. The leader then
+    // knows that no newer leader had been elected when it sent that round. So the leader can renew
+    // its lease and answer the waiting reads.
     static void close_round(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (!P::is_quorum(s, ctx, ext.rounds.acknowledged) || !P::may_read(s, ctx)) {
@@ -660,9 +675,10 @@ struct RaftExtensions : RaftMessages {
         if (m.term < s.disk.current_term) {
             effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
                          m.term);
-            // The reply carries round 0 instead of the heartbeat's round. The old leader may lead a
-            // newer term by now, and each term numbers its rounds from 1, so that leader could
-            // mistake the old round for a current one.
+            // Reply with round 0 instead of repeating the heartbeat's round number. By the time the
+            // reply arrives, the sender may be the leader of this node's term. Every term numbers
+            // its rounds from 1, so the sender could mistake the old number for a round of the new
+            // term.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
         }
         Election::follow(s, ctx, from, effects);

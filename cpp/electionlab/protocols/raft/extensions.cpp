@@ -73,8 +73,8 @@ void RaftExtensionOptions::validate(NodeId nodes, Duration min_timeout) const {
     }
 }
 
-// The result is rounded down to whole nanoseconds. The quotient and the remainder of the timeout
-// are scaled separately, so that no product can overflow.
+// Computes `timeout * slow / fast`, rounded down to whole nanoseconds. The product could overflow,
+// so the quotient and the remainder of `timeout / fast` are scaled separately.
 Duration RaftExtensionOptions::lease(Duration timeout) const {
     constexpr std::int64_t million = 1'000'000;
     const std::int64_t slow = million - clock_drift_bound_ppm,

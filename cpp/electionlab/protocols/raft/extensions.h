@@ -12,11 +12,12 @@
 //              no-op entry that a leader commits before it serves reads. raft_log.h has both.
 // Clock:       Leases and withheld votes use the monotonic clock, as current implementations do.
 //              hashicorp/raft once used the wall clock.
-// Deviations:  PreVote follows the thesis, so a node that hears from a leader says no. etcd does
-//              this only with CheckQuorum. A leader that has sent TimeoutNow gives up its lease for
-//              the rest of its term, because the message may arrive late. If leases are used, a
-//              restarted node initially withholds its vote. NuRaft also lowers the target priority
-//              when a vote request arrives, but here only the node's own timeout does.
+// Deviations:  As in the thesis, a node that hears from a leader always refuses a PreVote, whereas
+//              etcd refuses only if CheckQuorum is on. A leader that has sent TimeoutNow gives up
+//              its lease for the rest of its term, because the message may arrive late. If leases
+//              are used, a restarted node initially withholds its vote. Only a node's own election
+//              timeout lowers its target priority, whereas NuRaft also lowers it when a vote
+//              request arrives.
 // Scenarios:   tests/scenarios/raft/
 #pragma once
 
@@ -40,8 +41,8 @@ enum class ReadPolicy : std::uint8_t {
     /// The leader first waits until a quorum acknowledges a round of heartbeats, like etcd's
     /// ReadIndex.
     confirmed,
-    /// The leader answers immediately while its lease holds, and otherwise waits as with
-    /// `confirmed` (Ongaro's thesis, section 6.4.1).
+    /// The leader answers immediately while its lease is valid. Without a valid lease, it first
+    /// waits until a quorum acknowledges a round of heartbeats (Ongaro's thesis, section 6.4.1).
     lease,
     /// The leader answers immediately, so it may return stale data if it has been replaced.
     unchecked,
@@ -65,12 +66,12 @@ struct RaftExtensionOptions {
     bool heartbeats_wait_for_disk = true;
     bool vote_requests_wait_for_disk = true;
     bool election_timer_waits_for_disk = false;
-    /// Whether the handlers can skip the checks for most extensions. `prepare` sets this if all
-    /// nodes are ordinary voters, timeouts have no backoff, and no rule depends on when a node last
-    /// heard from the leader.
+    /// Whether the message and timer handlers can skip the checks for most extensions. `prepare`
+    /// sets this flag if three conditions hold. All nodes are ordinary voters, election timeouts
+    /// have no backoff, and no rule depends on when a node last heard from the leader.
     bool fast_path = false;
-    /// Whether the leader needs nothing from a heartbeat's reply except its term. `prepare` sets
-    /// this.
+    /// Whether the leader uses only the term of a heartbeat's reply, because no enabled extension
+    /// needs the reply for anything else. `prepare` sets this flag.
     bool ignores_replies = false;
 
     template <class Self, class Visit>
@@ -144,14 +145,16 @@ struct RaftExtensionOptions {
     [[nodiscard]] EL_COLD bool may_vote(NodeId node) const {
         return non_voters.empty() || std::ranges::count(non_voters, node) == 0;
     }
-    /// Whether every node is an ordinary voter, with no non-voters, witnesses or priorities.
+    /// Whether all nodes are ordinary voters. That is the case if the options specify no
+    /// non-voters, no witnesses and no priorities.
     [[nodiscard]] bool nodes_are_equal() const {
         return fast_path || (non_voters.empty() && witnesses.empty() && priorities.empty());
     }
     [[nodiscard]] EL_COLD bool may_campaign(NodeId node) const {
         return nodes_are_equal() || (may_vote(node) && may_lead(node));
     }
-    /// Whether the node may run for election, provided that it is a voter.
+    /// Whether the node is eligible to lead, which means that it is not a witness and has a
+    /// priority above 0. The caller must check separately that the node is a voter.
     [[nodiscard]] bool may_lead(NodeId node) const {
         return std::ranges::count(witnesses, node) == 0 && priority(node) > 0;
     }
@@ -167,7 +170,8 @@ struct RaftExtensionOptions {
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
     }
-    /// Whether a node that hears from a leader also withholds real votes, and not only PreVotes.
+    /// Whether a node ignores real vote requests while it hears from a leader. This does not
+    /// concern PreVote requests, which such a node always refuses.
     [[nodiscard]] bool withholds_votes() const {
         return !fast_path && (leader_stickiness || reads == ReadPolicy::lease);
     }
@@ -175,10 +179,11 @@ struct RaftExtensionOptions {
     [[nodiscard]] bool tracks_leader() const {
         return !fast_path && (pre_vote || withholds_votes() || !priorities.empty());
     }
-    /// Returns the length of a leader's lease on its own clock, counted from when it sent a round
-    /// of heartbeats. A follower that acknowledges the round withholds its vote for `timeout` on
-    /// the follower's clock, and the lease must end before that. If clock rates lie between 1-r and
-    /// 1+r, the lease is therefore `timeout` times (1-r)/(1+r).
+    /// Returns how long a leader's lease lasts on the leader's clock. The lease starts when the
+    /// leader sends a round of heartbeats. A follower that acknowledges the round withholds its
+    /// vote for `timeout`, and the lease must end first, even if the leader's clock is slow and the
+    /// follower's is fast. With a maximum clock drift of r, the result is therefore `timeout` *
+    /// (1-r)/(1+r).
     [[nodiscard]] Duration lease(Duration timeout) const;
 };
 
@@ -188,10 +193,13 @@ struct RaftExtensionMemory {
     /// The leader's numbered rounds of heartbeats. When a quorum acknowledges a round, the leader
     /// knows that it still led when it sent that round.
     struct Rounds {
-        std::int64_t sent = 0;  ///< The number of rounds sent in this term.
-        std::int64_t open = 0;  ///< The round that is waiting for a quorum, or 0 if there is none.
-        Instant opened;         ///< When the leader sent the round `open`, on its own clock.
-        /// The nodes that have acknowledged the round `open` or a later one.
+        /// The number of rounds of heartbeats that the leader has sent in this term.
+        std::int64_t sent = 0;
+        /// The number of the round that is still waiting for a quorum of acknowledgements, or 0 if
+        /// no round is waiting.
+        std::int64_t open = 0;
+        Instant opened;  ///< The time on the leader's clock at which it sent round number `open`.
+        /// The nodes that have acknowledged round number `open` or a later round.
         NodeSet<MaxNodes> acknowledged;
         EL_FIELDS(Rounds, sent, open, opened, acknowledged)
     };
@@ -202,8 +210,8 @@ struct RaftExtensionMemory {
         /// The number of reads that will be answered when a quorum acknowledges the heartbeats that
         /// are in flight.
         std::int64_t waiting = 0;
-        /// The number of reads that arrived after those heartbeats were sent, and so need another
-        /// round of heartbeats.
+        /// The number of reads that arrived while a round of heartbeats was already in flight.
+        /// These reads must wait for the next round.
         std::int64_t queued = 0;
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
@@ -211,16 +219,19 @@ struct RaftExtensionMemory {
     bool pre_candidate = false;
     /// Whether the node became a candidate through a leadership transfer.
     bool transferred = false;
-    /// Whether the node has heard from a leader, so that `withholds_until` is valid.
+    /// Whether the node has heard from a leader and started to withhold its vote. `withholds_until`
+    /// is valid only if this flag is set.
     bool withholds = false;
     /// The number of election timeouts since the node last knew a leader. The backoff of the
     /// election timeout grows with this number.
     std::uint8_t timeouts = 0;
-    /// The node withholds its vote until this time on its own clock. With `stickiness_by_ticks`,
-    /// the node counts ticks instead, so the value is `never` until only one tick is left.
+    /// The node withholds its vote until this time on its own clock. With the option
+    /// `stickiness_by_ticks`, the end is not known in advance, because the node counts ticks. The
+    /// value is then `Instant::never()` until the last tick begins.
     Instant withholds_until;
-    /// The lowest priority that the node accepts in a candidate. When the node hears from a leader,
-    /// the value is reset to 0, which stands for the highest priority in the cluster.
+    /// The lowest priority that a candidate needs to get this node's vote. The special value 0
+    /// means the highest priority in the cluster. The node resets the field to 0 whenever it hears
+    /// from a leader.
     std::int64_t target_priority = 0;
     /// The target of the leadership transfer that is in progress, if any.
     NodeId transfer_to = no_node;
@@ -228,7 +239,7 @@ struct RaftExtensionMemory {
     /// for the rest of the term.
     bool lease_given_up = false;
     Instant lease_until;  ///< When the leader's lease ends, on its own clock.
-    /// Whether the leader has acquired a lease, so that `lease_until` is valid.
+    /// Whether the leader has acquired a lease. `lease_until` is valid only if this flag is set.
     bool leased = false;
     Rounds rounds;
     Reads reads;

@@ -11,37 +11,63 @@
 namespace electionlab {
 
 enum class RaftLogMutation : std::uint8_t {
-    commit_old_terms,            ///< A leader commits entries of old terms by counting replicas.
-    no_noop,                     ///< A new leader does not append a no-op entry.
-    read_before_noop,            ///< A leader serves reads before it commits in its own term.
-    no_consistency_check,        ///< A follower ignores the term of the preceding entry.
-    truncate_on_stale_append,    ///< A follower drops all entries after the received ones.
-    commit_beyond_new_entries,   ///< A follower commits entries beyond the received ones.
-    stale_append_reply_counted,  ///< A leader counts acknowledgements from earlier terms.
-    /// A leader assumes that a follower that acknowledges any entry has the leader's whole log.
+    /// Bug: a leader commits an entry of an older term as soon as a majority stores that entry.
+    commit_old_terms,
+    no_noop,  ///< Bug: a new leader does not append a no-op entry.
+    /// Bug: a leader serves reads before it has committed an entry of its own term.
+    read_before_noop,
+    /// Bug: a follower accepts new entries without checking the term of the entry that precedes
+    /// them.
+    no_consistency_check,
+    /// Bug: a follower deletes all entries that follow the received ones, even if they do not
+    /// conflict.
+    truncate_on_stale_append,
+    /// Bug: a follower commits entries of its log that lie beyond the last entry in the leader's
+    /// message.
+    commit_beyond_new_entries,
+    stale_append_reply_counted,  ///< Bug: a leader counts acknowledgements from earlier terms.
+    /// Bug: when a follower acknowledges any entry, the leader assumes that the follower has the
+    /// leader's whole log.
     match_from_log_length,
-    entries_not_persisted,  ///< A follower acknowledges entries without writing them.
-    change_before_noop,     ///< A leader changes the members before its no-op commits.
-    overlapping_changes,    ///< A membership change starts before the previous one commits.
-    /// Several voters change in a single step, without joint consensus (Raft paper, Figure 10).
+    /// Bug: a follower acknowledges entries without writing them to its disk.
+    entries_not_persisted,
+    /// Bug: a new leader starts a membership change before its no-op entry is committed.
+    change_before_noop,
+    /// Bug: a membership change starts before the previous change is committed.
+    overlapping_changes,
+    /// Bug: several voters change in a single step, without joint consensus (Raft paper, Figure
+    /// 10).
     no_joint_consensus,
-    configuration_on_apply,  ///< A configuration takes effect only when it is applied.
-    /// A node keeps using a configuration after it has deleted that configuration's entry from its
-    /// log.
+    /// Bug: a node starts to use a new configuration only when it applies the entry, instead of
+    /// when it appends the entry.
+    configuration_on_apply,
+    /// Bug: a node keeps using a configuration after it has deleted that configuration's entry from
+    /// its log.
     configuration_not_rolled_back,
-    learner_counted,             ///< Learners count towards a majority of the voters.
-    no_catch_up,                 ///< A new voter counts at once, even if it is not running.
-    removed_leader_stays,        ///< A leader that was removed keeps leading.
-    removed_member_not_told,     ///< A removed member is not sent the entry that removes it.
-    snapshot_forgets_members,    ///< A new snapshot keeps the previous snapshot's configuration.
-    install_ignores_members,     ///< A follower installs a snapshot without its configuration.
-    stale_snapshot_installed,    ///< Even a stale snapshot replaces the follower's whole log.
-    lost_disk_votes,             ///< A node that lost its disk rejoins under its old identity.
-    transfer_without_catch_up,   ///< A leader transfers leadership to a follower that is behind.
-    rejected_heartbeat_ignored,  ///< A leader ignores a rejection unless it has entries to send.
+    learner_counted,  ///< Bug: learners count towards a majority of the voters.
+    /// Bug: a new node becomes a voter immediately, without first catching up as a learner. It
+    /// becomes a voter even if it is not running.
+    no_catch_up,
+    removed_leader_stays,  ///< Bug: a leader keeps leading after it was removed from the voters.
+    /// Bug: the leader does not send a removed member the log entry that removes it.
+    removed_member_not_told,
+    /// Bug: a new snapshot stores the previous snapshot's configuration instead of the current one.
+    snapshot_forgets_members,
+    /// Bug: a follower installs a snapshot, but ignores the configuration in that snapshot.
+    install_ignores_members,
+    /// Bug: a follower replaces its whole log with a received snapshot, even if the snapshot is
+    /// stale.
+    stale_snapshot_installed,
+    lost_disk_votes,  ///< Bug: a node that has lost its disk rejoins under its old identity.
+    /// Bug: a leader transfers its leadership to a follower whose log is behind.
+    transfer_without_catch_up,
+    /// Bug: a leader ignores a follower's rejection if it believes that the follower already has
+    /// the whole log.
+    rejected_heartbeat_ignored,
 };
 
-/// The code of the injectable bugs. P is `RaftLog`, whose rules refer to this struct as `Bug`.
+/// Implements the bugs that can be injected into `RaftLog`, which is the template parameter P. The
+/// rules of `RaftLog` call these functions as `Bug::name(...)`.
 template <class P>
 struct RaftLogBugs {
     using State = typename P::State;
@@ -108,23 +134,24 @@ struct RaftLogBugs {
         }
     }
 
-    /// If this bug is injected, raises `limit`, the highest index that a follower may commit, to
-    /// the end of the follower's log.
+    /// `limit` is the highest index that a follower may commit. If this bug is injected, the
+    /// function raises `limit` to the end of the follower's log.
     static void commit_beyond_new_entries(const State& s, const Context& ctx, Index& limit) {
         if (ctx.options.has(RaftLogMutation::commit_beyond_new_entries)) {
             limit = s.disk.log.last_index();
         }
     }
 
-    /// If this bug is injected, raises the index that a follower has acknowledged to the end of the
-    /// leader's log.
+    /// `acknowledged` is the last index that a follower has acknowledged. If this bug is injected,
+    /// the function raises `acknowledged` to the end of the leader's log.
     static void match_from_log_length(const State& s, const Context& ctx, Index& acknowledged) {
         if (ctx.options.has(RaftLogMutation::match_from_log_length)) {
             acknowledged = s.disk.log.last_index();
         }
     }
 
-    /// Returns whether the leader ignores a rejection from this follower.
+    /// Returns whether this injected bug makes the leader ignore a rejection from `follower`. The
+    /// bug applies only if the leader believes that the follower has its whole log.
     static bool rejected_heartbeat_ignored(const State& s, const Context& ctx, NodeId follower) {
         return ctx.options.has(RaftLogMutation::rejected_heartbeat_ignored) &&
                s.memory.progress[follower - 1].match_index == s.disk.log.last_index();
@@ -164,8 +191,8 @@ struct RaftLogBugs {
         }
     }
 
-    /// If this bug is injected, lets the leader resend entries that a follower acknowledged before
-    /// it lost its disk.
+    /// If this bug is injected, the leader forgets which entries a follower acknowledged before the
+    /// follower lost its disk. The leader can then send those entries again.
     static void lost_disk_votes(const Context& ctx, typename P::Progress& progress, Index hint) {
         if (ctx.options.has(RaftLogMutation::lost_disk_votes) && hint < progress.match_index) {
             progress.match_index = 0;

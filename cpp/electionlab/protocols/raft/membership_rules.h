@@ -60,8 +60,8 @@ bool RaftLog::may_campaign(const State& s, const Context& ctx, NodeId node) {
            ctx.options.extensions.may_lead(node);
 }
 
-// Returns the nodes that a leader sends entries to. They include any member whose removal is not
-// yet committed.
+// Returns the nodes to which a leader sends entries. A member that is being removed is included
+// until its removal is committed.
 auto RaftLog::followers(const State& s, const Context& ctx) -> Nodes {
     const Configuration& members = active_configuration(s, ctx);
     const Configuration& committed = membership_at(s, s.memory.commit_index).members;
@@ -77,7 +77,8 @@ auto RaftLog::followers(const State& s, const Context& ctx) -> Nodes {
 }
 
 // When a removal is committed, the leader sends the removed member one last message, so that the
-// member learns of the commit. `before` holds the leader's followers from before the commit.
+// member learns of the commit. `before` is the set of followers that the leader had before the
+// commit.
 void RaftLog::tell_removed_members(const State& s, const Context& ctx, Nodes before,
                                    Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { before.erase(node); });
@@ -98,9 +99,9 @@ void RaftLog::on(State& s, const Context& ctx, const RemoveMember& command, Effe
     change_single_member(s, ctx, command.member, nullptr, effects);
 }
 
-// Moves one node into the voters or the learners, or removes it if `into` is null. This needs no
-// joint consensus, because every old majority overlaps every new one if only one voter changes
-// (Ongaro's thesis, section 4.1).
+// Makes `node` a voter or a learner, depending on `into`. If `into` is null, the node is removed
+// from the cluster. The change needs no joint consensus, because only one voter changes, so every
+// old majority overlaps every new majority (Ongaro's thesis, section 4.1).
 void RaftLog::change_single_member(State& s, const Context& ctx, NodeId node,
                                    Nodes Configuration::* into, Effects& effects) {
     if (node < 1 || node > ctx.members) {
@@ -134,8 +135,8 @@ void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effe
     begin_change(s, ctx, {members, !Bug::no_joint_consensus(ctx)}, effects);
 }
 
-// The leader accepts one membership change at a time. However, a new request replaces a change that
-// is waiting for a learner to catch up, because that change might wait forever.
+// The leader accepts only one membership change at a time. The exception is a pending change that
+// waits for a learner to catch up. Such a change might wait forever, so a new request replaces it.
 void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& change,
                            Effects& effects) {
     const bool has_pending_change = !s.memory.change.members.empty();
@@ -176,8 +177,8 @@ bool RaftLog::has_uncommitted_configuration(const State& s, const Context& ctx) 
     return latest_membership(s).index > s.memory.commit_index && !Bug::overlapping_changes(ctx);
 }
 
-// Returns the next configuration on the way to the requested one, or the current configuration if
-// there is nothing to do yet.
+// A membership change can take several steps, each with its own configuration. Returns the
+// configuration of the next step, or the current configuration if no step is possible yet.
 Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     Configuration next = configuration(s);
     const PendingChange& change = s.memory.change;
@@ -205,9 +206,9 @@ Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     return {change.members.voters, joint ? next.voters : Nodes{}, change.members.learners};
 }
 
-// Takes the next step of a membership change, and returns whether a configuration was appended. A
-// leader steps down once a configuration in which it is not a voter is committed (Raft paper,
-// section 6).
+// Takes the next step of a membership change, and returns whether the leader appended a
+// configuration. If a committed change has removed the leader from the voters, the leader steps
+// down (Raft paper, section 6).
 bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     // The leader must first commit an entry of its own term. Until then, a node with a competing
     // configuration from an earlier term could still win an election. Ongaro added this rule in
@@ -247,9 +248,10 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     return true;
 }
 
-// Checks the invariant `one_configuration_at_a_time`. A node's latest configuration must be in the
-// node's log, and the quorums of that configuration must overlap those of the previous one. A
-// leader may append a configuration only after the previous one is committed.
+// Checks the invariant `one_configuration_at_a_time`, which has three parts:
+// 1. The node's latest configuration is in the node's log.
+// 2. Every quorum of that configuration overlaps every quorum of the previous configuration.
+// 3. A leader appends a configuration only after the previous configuration is committed.
 bool RaftLog::has_one_configuration(const State& s) {
     const auto& [index, now] = latest_membership(s);
     if (index <= 0) {
@@ -273,8 +275,8 @@ bool RaftLog::has_one_configuration(const State& s) {
 
 // --- Leadership transfer and resignation ---------------------------------------------------------
 
-// The leader sends TimeoutNow only when the target has its whole log, because the target could
-// otherwise lose the election (Ongaro's thesis, section 3.10).
+// The leader sends TimeoutNow only after the target has stored the leader's whole log, because the
+// target could otherwise lose the election (Ongaro's thesis, section 3.10).
 void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
     const NodeId target = s.memory.extensions.transfer_to;
     if (s.memory.progress[target - 1].match_index < s.disk.log.last_index() &&
@@ -308,9 +310,11 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
     Election::step_down(s, ctx, effects);
 }
 
-// A follower's position in the list of successors determines how soon it runs for election. The
-// leader orders equally up-to-date successors by node id. The model checker may still treat nodes
-// as interchangeable, because the position only sets the length of a timeout.
+// Handles the leader's resignation. The earlier a follower appears in `m.successors`, the sooner it
+// runs for election.
+//
+// The leader breaks ties in that list by node id. The model checker may nevertheless treat the
+// nodes as interchangeable, because the order affects only the length of a timeout.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {

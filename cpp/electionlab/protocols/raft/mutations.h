@@ -1,7 +1,8 @@
 // The bugs that can be injected into Raft's election. docs/teaching/museum.md describes each one.
 //
-// A rule calls `Bug::name(...)` at the point where the bug changes it. Unless the option
-// `mutations` contains that name, the call does nothing and returns false or no value.
+// A rule of Raft calls `Bug::name(...)` at the place where the bug `name` changes the rule's
+// behaviour. The bug is active only if the option `mutations` contains its name. Otherwise the call
+// has no effect, and any result is `false` or `std::nullopt`.
 #pragma once
 
 #include <cstdint>
@@ -13,27 +14,35 @@
 namespace electionlab {
 
 enum class RaftMutation : std::uint8_t {
-    double_vote,                 ///< A voter does not check whether it has already voted.
-    vote_not_persisted,          ///< A node writes its term to the disk, but not its vote.
-    candidacy_not_persisted,     ///< A candidate writes neither its new term nor its own vote.
-    vote_cleared_by_leader,      ///< A node forgets its vote when it hears from the leader.
-    vote_cleared_on_step_down,   ///< A node forgets its vote when it steps down within a term.
-    no_log_check,                ///< A voter does not compare the candidate's log with its own.
-    length_only_log_check,       ///< A voter compares only the lengths of the logs.
-    longer_and_later_log_check,  ///< A voter rejects a shorter log, even if its last term is newer.
-    answers_counted,             ///< A candidate counts a duplicated vote twice.
-    stale_grants_counted,        ///< A candidate counts votes from its earlier terms.
-    /// A node compares a heartbeat's term with the term of its last leader instead of its own
-    /// current term.
+    double_vote,         ///< Bug: a voter does not check whether it has already voted.
+    vote_not_persisted,  ///< Bug: a node writes its term to the disk, but not its vote.
+    /// Bug: a candidate writes neither its new term nor its own vote to the disk.
+    candidacy_not_persisted,
+    vote_cleared_by_leader,  ///< Bug: a node forgets its vote when it hears from the leader.
+    /// Bug: a node forgets its vote when it becomes a follower again in the same term.
+    vote_cleared_on_step_down,
+    no_log_check,  ///< Bug: a voter does not compare the candidate's log with its own.
+    /// Bug: a voter compares only the lengths of the logs, and ignores their last terms.
+    length_only_log_check,
+    /// Bug: a voter rejects a candidate with a shorter log, even if the candidate's last entry has
+    /// a newer term.
+    longer_and_later_log_check,
+    answers_counted,       ///< Bug: a candidate counts a duplicated vote twice.
+    stale_grants_counted,  ///< Bug: a candidate counts votes from its earlier terms.
+    /// Bug: a node accepts a heartbeat from a stale term, because it compares the heartbeat's term
+    /// with its last leader's term instead of with its own current term.
     two_term_variables,
-    removed_server_campaigns,    ///< A node that is not a voter still runs for election.
-    prevote_ignores_lower_term,  ///< A node silently drops PreVote messages from older terms.
-    precandidate_keeps_leader,   ///< A pre-candidate acts as if it had just heard from its leader.
-    transfer_keeps_lease,        ///< A leader keeps its lease during a leadership transfer.
-    prevote_without_log_check,   ///< A node grants a PreVote without comparing logs.
+    removed_server_campaigns,    ///< Bug: a node that is not a voter still runs for election.
+    prevote_ignores_lower_term,  ///< Bug: a node silently drops PreVote messages from older terms.
+    /// Bug: a node that starts a PreVote acts as if it had just heard from its leader, so it
+    /// refuses the PreVotes of other nodes.
+    precandidate_keeps_leader,
+    transfer_keeps_lease,       ///< Bug: a leader keeps its lease during a leadership transfer.
+    prevote_without_log_check,  ///< Bug: a node grants a PreVote without comparing logs.
 };
 
-/// The code of the injectable bugs. The rules of the protocol P refer to this struct as `Bug`.
+/// Implements the bugs that can be injected into the election of the protocol P. The election's
+/// rules call these functions as `Bug::name(...)`.
 template <class P>
 struct RaftBugs {
     using State = typename P::State;
@@ -61,8 +70,9 @@ struct RaftBugs {
     }
 
     // --- Bugs that replace a check or add a step ---
-    /// If one of the three bugs in the comparison of logs is injected, returns whether the faulty
-    /// comparison accepts the candidate's log. Otherwise returns no value.
+    /// Implements the three bugs in the comparison of logs. If one of them is injected, the
+    /// function returns whether the faulty comparison accepts the candidate's log. Otherwise it
+    /// returns no value.
     static std::optional<bool> wrong_log_check(const auto& options, const auto& candidate,
                                                const auto& own) {
         if (options.has(RaftMutation::no_log_check)) {
@@ -98,8 +108,8 @@ struct RaftBugs {
         }
     }
 
-    /// If this bug is injected, counts a duplicated vote twice. The votes are a set, so the
-    /// duplicate is recorded under a node that has not voted yet.
+    /// If this bug is injected, a duplicated vote counts twice. `votes` is a set and cannot hold a
+    /// voter twice, so the function inserts another node that has not voted yet.
     static void answers_counted(State& s, const Context& ctx, NodeId voter) {
         if (ctx.options.has(RaftMutation::answers_counted)) {
             while (s.memory.votes.contains(voter) && s.memory.votes.size() < ctx.members) {
@@ -109,8 +119,8 @@ struct RaftBugs {
         }
     }
 
-    /// If this bug is injected, a node that has no leader in its own term goes back to the stale
-    /// term of a heartbeat. Returns whether the node did so.
+    /// If this bug is injected and the node knows no leader, the node accepts a stale heartbeat and
+    /// lowers its own term to the heartbeat's `term`. Returns whether that happened.
     EL_HOT static bool two_term_variables(State& s, const Context& ctx, NodeId leader, Epoch term,
                                           Effects& effects) {
         if (s.memory.leader != no_node || !ctx.options.has(RaftMutation::two_term_variables)) {
@@ -125,8 +135,8 @@ struct RaftBugs {
         return true;
     }
 
-    /// Returns whether this bug is injected and makes the node drop a PreVote request or reply from
-    /// an older term.
+    /// Returns whether the node drops a PreVote request or reply. It does so only if this bug is
+    /// injected and the message's `term` is older than the node's term.
     static bool prevote_ignores_lower_term(const State& s, const Context& ctx, Epoch term) {
         return term < s.disk.current_term &&
                ctx.options.has(RaftMutation::prevote_ignores_lower_term);

@@ -23,9 +23,12 @@ About RaftLog::about() {
     return about;
 }
 
-// Returns a short label for the entry. A client's value is shown as its number, a no-op as "no-op",
-// and a configuration as its voters, such as "{1,2,3}". A joint configuration looks like
-// "{1,2,3}&{3,4,5}", and one with a learner like "{1,2,3}+{4}".
+// Returns a short label for the entry. The formats are:
+//   42               a client's value
+//   no-op            a leader's no-op
+//   {1,2,3}          a configuration with these voters
+//   {1,2,3}&{3,4,5}  a joint configuration, with the old voters first
+//   {1,2,3}+{4}      a configuration in which node 4 is a learner
 std::string RaftLog::Entry::label() const {
     if (!members) {
         return value ? std::to_string(*value) : "no-op";
@@ -53,9 +56,10 @@ auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
     return disk;
 }
 
-// In a run with an `initial_leader`, all members have already committed the leader's no-op. But if
-// the options give initial logs, the leader has only just been elected and still has to repair
-// those logs (Raft paper, Figure 7).
+// Returns a node's initial disk for a run that starts with an elected leader (`initial_leader`).
+// Normally every member already has that leader's no-op entry. If the options specify initial logs,
+// the no-op is left out. The run then starts right after the election, and the leader still has to
+// repair the followers' logs (Raft paper, Figure 7).
 auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
     Disk disk = initial_disk(options, node);
     const Term term = Raft<>::warm_disk(options, node, leader).current_term;
@@ -81,14 +85,14 @@ WriteRules RaftLog::write_rules(const Options& options) {
     return rules;
 }
 
-// --- Inputs --------------------------------------------------------------------------------------
+// --- Handlers of starts, timers, messages and commands -------------------------------------------
 
 // Runs the handler of a message, timer or command, and then applies the rules that depend only on
 // the resulting state, such as advancing the commit index.
 template <class Handler>
 void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
-    // A script may have made the node a leader without an election, so `progress` may still be
-    // empty.
+    // A scenario script can make a node the leader without an election. In that case `progress` is
+    // still empty, so fill it now.
     if (leads(s)) {
         s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
     }
@@ -107,8 +111,8 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
         threshold > 0 && s.memory.commit_index - threshold >= s.disk.snapshot_index) {
         on(s, ctx, TakeSnapshot{}, effects);
     }
-    // A new configuration may have given or taken away this node's right to run for election, so
-    // start or stop its election timer accordingly.
+    // After a membership change, this node may have gained or lost the right to run for election.
+    // If so, start or stop its election timer.
     if (!leads(s) && Election::has_election_timer(s, ctx) != (had_timeout || led)) {
         effects.cancel_timer(RaftTimer::election);
         if (s.memory.leader != no_node) {
@@ -120,9 +124,9 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
     clear_unused_fields(s, ctx);
 }
 
-// Advances the commit index and the membership change until neither can advance further. A loop is
-// needed because a commit can allow the next configuration, and a new configuration can allow a
-// commit.
+// Advances the leader's commit index and any membership change as far as possible. The loop is
+// needed because a commit can let the leader append the next configuration, and a new configuration
+// can let the leader commit more entries.
 void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     do {
         advance_commit_index(s, ctx, effects);
@@ -235,8 +239,8 @@ void RaftLog::on_command(State& s, const Context& ctx, const Command& command, E
 
 // --- Invariants, and the interface for the model checker -----------------------------------------
 
-// These are the election's invariants. They do not apply to a node that has lost its disk, because
-// that node has left the cluster.
+// Returns the invariants of the election, with an exemption for a node that has lost its disk. Such
+// a node no longer takes part in the cluster.
 constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
     return []<std::size_t... i>(std::index_sequence<i...>) {
         return std::array{
@@ -258,9 +262,9 @@ std::vector<Property<RaftLog>> RaftLog::properties() {
     return all;
 }
 
-// Returns whether the model checker may treat the nodes as interchangeable. Initial logs, terms and
-// members do not prevent this, because they become part of the state and no rule reads those
-// options later.
+// Returns whether the model checker may treat the nodes as interchangeable. Unlike in `Raft`, the
+// nodes may have different initial logs, terms and membership. Those options are copied into each
+// node's state at the start, and no rule reads them afterwards.
 bool RaftLog::symmetric(const Options& options) {
     RaftOptions rules = options;
     rules.logs.clear();
@@ -283,9 +287,9 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
     return has_lost_disk(s.disk) || is_useless_refusal || Election::is_stale(s, ctx, message);
 }
 
-// Explains why no leader can be elected. With majority quorums, this returns nothing, because the
-// simulator derives the reason from the nodes' configurations. With any other quorum the voters
-// never change, so the explanation of `Raft` applies.
+// Explains why no leader can be elected. With majority quorums, the function returns no value,
+// because the simulator works out the reason itself from the nodes' configurations. With any other
+// kind of quorum, the voters never change, so `Raft::why_no_leader` gives the right explanation.
 std::optional<std::string> RaftLog::why_no_leader(const Options& options,
                                                   std::span<const View> views) {
     if (options.extensions.quorum.kind == Quorum::Kind::majority) {

@@ -9,9 +9,10 @@
 //              membership_rules.h: membership changes, leadership transfer and resignation.
 // Left out:    Client sessions, and snapshots in chunks. The state machine is just the sequence of
 //              applied entries, and a node applies an entry as soon as it knows it to be committed.
-// Deviations:  A leader tells a member that it was removed, and nodes remember across restarts that
-//              a configuration is committed. Both keep removed members from running for election.
-//              A learner has caught up when one more message would complete its log.
+// Deviations:  A leader tells a member that it was removed. A node also remembers across restarts
+//              that a configuration is committed. Both rules keep removed members from running for
+//              election. A learner counts as caught up once its missing entries fit into one
+//              message.
 // Scenarios:   tests/scenarios/raft_log/
 #pragma once
 
@@ -54,12 +55,13 @@ struct RaftLog : RaftMessages {
     // --- Messages (Figures 2 and 13) ---
     struct AppendEntries {
         Term term = 0;
-        /// The entry before the new ones: the paper's prevLogTerm and prevLogIndex.
+        /// The term and index of the entry just before `entries`. The Raft paper calls them
+        /// prevLogTerm and prevLogIndex.
         LogEnd previous;
         std::vector<Entry> entries;
         Index commit = 0;  ///< The leader's commit index.
-        /// The number of the round of heartbeats that this message belongs to (see
-        /// `RoundHeartbeat`). It is 0 if no read or lease depends on the reply.
+        /// The leader numbers its rounds of heartbeats, and this field says which round the message
+        /// belongs to (see `RoundHeartbeat`). It is 0 if no read or lease depends on the reply.
         std::int64_t round = 0;
         EL_FIELDS(AppendEntries, term, previous, entries, commit, round)
     };
@@ -82,7 +84,9 @@ struct RaftLog : RaftMessages {
     /// Tells the followers that the leader has resigned, like EndQuorumEpoch in Kafka's KRaft.
     struct Resignation {
         Term term = 0;
-        std::vector<NodeId> successors;  ///< The preferred successors, the most up-to-date first.
+        /// The nodes that should run for election next. The node with the most complete log comes
+        /// first.
+        std::vector<NodeId> successors;
         EL_FIELDS(Resignation, term, successors)
     };
     /// A PreVote request that carries the sender's software version, as in RabbitMQ's Ra.
@@ -132,9 +136,9 @@ struct RaftLog : RaftMessages {
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;
-        /// The whole log, including the entries up to `snapshot_index`. Those entries represent the
-        /// snapshot, so a leader never sends them individually, but only all together in
-        /// InstallSnapshot.
+        /// The whole log. Taking a snapshot deletes nothing here, because the entries up to
+        /// `snapshot_index` serve as the snapshot's contents. A leader sends those entries only in
+        /// InstallSnapshot, never in AppendEntries.
         Log<Entry> log;
         Index snapshot_index = 0;
         /// The snapshot's configuration, followed by the configurations in the log. The list is
@@ -147,12 +151,12 @@ struct RaftLog : RaftMessages {
     };
     struct Progress {
         Index next_index = 0;
-        /// The last index that the leader knows to be on this node's disk. The leader keeps such an
-        /// index for its own disk too.
+        /// The last log index that the leader knows to be on the follower's disk. The leader also
+        /// has a `Progress` for itself, which tracks its own disk.
         Index match_index = 0;
         EL_FIELDS(Progress, next_index, match_index)
-        /// Reorders the list when the model checker permutes the node ids, because the list is
-        /// indexed by node.
+        /// Reorders a list of `Progress` when the model checker permutes the node ids. The
+        /// reordering is needed because the list is indexed by node id.
         friend void rename_nodes(std::vector<Progress>& all, std::span<const NodeId> names) {
             const std::vector<Progress> before = all;
             for (std::size_t i = 0; i < all.size(); ++i) {
@@ -167,20 +171,21 @@ struct RaftLog : RaftMessages {
         EL_FIELDS(PendingChange, members, joint)
     };
     struct Memory {
-        /// The first five fields belong to the election; see `Raft::Memory`.
+        /// The fields from `role` to `extensions` are the state of the election, and `Raft::Memory`
+        /// documents them.
         Role role = Role::follower;
         NodeId leader = no_node;
         Nodes votes;
         Nodes answered;
         RaftExtensionMemory<64> extensions;
         Index commit_index = 0;
-        /// At the leader, the progress of each node, starting with node 1.
+        /// The leader's replication progress for each node, starting with node 1.
         std::vector<Progress> progress;
-        /// At the leader, the membership change that a client has requested. Its `members` are
+        /// The membership change that the leader is carrying out for a client. `change.members` is
         /// empty if no change is pending.
         PendingChange change;
-        /// At the leader, the index of the entry that is being written to its disk.
-        /// `Timer::written` expires when that write is complete.
+        /// The index of the entry that the leader is writing to its own disk. `Timer::written`
+        /// expires when that write is complete.
         Index writing = 0;
         GhostState<Entry> ghost;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions, commit_index, progress, change,
@@ -190,14 +195,14 @@ struct RaftLog : RaftMessages {
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    /// Extends the election's timers with `written`, which expires when the leader's disk write is
-    /// complete.
+    /// The election's timers (`RaftTimer`) plus one more. The timer `written` expires when the
+    /// leader's disk write is complete.
     enum class Timer : std::uint8_t { written = detail::count_values<RaftTimer>() };
     friend constexpr std::string_view enum_name(Timer timer) {
         return timer == Timer::written ? "written" : enum_name(static_cast<RaftTimer>(timer));
     }
 
-    // --- Inputs, defined in raft_log.cpp ---
+    // --- Functions that the simulator and the model checker call, defined in raft_log.cpp ---
     static Disk initial_disk(const Options& options, NodeId node);
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static Disk empty_disk(const Options& options, NodeId node);
@@ -222,8 +227,8 @@ struct RaftLog : RaftMessages {
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Invariant<RaftLog>, 3> invariants();
     static std::vector<Property<RaftLog>> properties();
-    /// Tells the model checker which fields hold terms that it may renumber. These include the
-    /// terms of log entries.
+    /// Tells the model checker which fields hold terms, so that it can renumber them. The terms of
+    /// log entries are renumbered too.
     static constexpr bool is_epoch(std::string_view, std::string_view field) {
         return field == "current_term" || field == "term" || field == "next_term";
     }
@@ -238,7 +243,8 @@ struct RaftLog : RaftMessages {
     static NodeId voter_count(const State& s, const Context& ctx);
     static bool all_are_voters(const Context&) { return false; }
     static bool may_vote(const State& s, const Context& ctx, NodeId node);
-    /// Even a learner votes when asked, because it may not have heard of its promotion yet.
+    /// Even a learner votes when a candidate asks, because the learner may have been promoted to
+    /// voter without knowing it yet.
     static bool can_grant_votes(const Context&) { return true; }
     static bool may_campaign(const State& s, const Context& ctx, NodeId node);
     static bool may_read(const State& s, const Context& ctx);

@@ -46,7 +46,8 @@ void RaftLogOptions::validate(NodeId nodes) const {
     }
     RaftLogOptions prepared = *this;
     prepared.prepare(nodes);
-    // A witness may join later, so it need not be a voter yet.
+    // A witness (a voter that never runs for election) may join the cluster later, so it does not
+    // have to be among the initial voters.
     RaftExtensionOptions::check_nodes(extensions.witnesses, nodes, "witnesses");
     std::erase_if(prepared.extensions.witnesses,
                   [&](NodeId node) { return !prepared.initial_members.has_voter(node); });

@@ -12,8 +12,9 @@
 
 namespace electionlab {
 
-/// A mutation (injectable bug) of either the election or the log. The election's mutations are
-/// numbered first and the log's after them, so that one option can name both kinds.
+/// Identifies an injectable bug ("mutation") of either the election or the log, so that the option
+/// `mutations` can name both kinds. The values of `RaftMutation` come first, followed by those of
+/// `RaftLogMutation`.
 enum class AnyRaftMutation : std::uint8_t {};
 inline constexpr std::size_t election_mutations = detail::count_values<RaftMutation>();
 constexpr std::string_view enum_name(AnyRaftMutation mutation) {
@@ -70,7 +71,8 @@ struct RaftLogOptions : RaftOptions {
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
-    /// Derives the election's `logs`, `non_voters` and `mutations` from the options above.
+    /// Computes the inherited election options `logs`, `non_voters` and `mutations` from this
+    /// struct's own options.
     void prepare(NodeId nodes);
 
     using RaftOptions::has;

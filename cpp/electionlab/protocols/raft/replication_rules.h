@@ -22,9 +22,9 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
         return effects.send(from, AppendReply{s.disk.current_term, false, last, 0});
     }
-    // 2. Reject the entries if the log lacks the entry that precedes them (Raft paper,
-    // section 5.3). An entry inside the snapshot always matches, because it is committed and so
-    // every later leader has it.
+    // 2. Reject the entries if this node's log lacks the entry that precedes them (Raft paper,
+    // section 5.3). If this node's snapshot covers the preceding entry, no comparison is needed.
+    // Such an entry is committed, so every later leader has the same entry.
     const bool matches = entry_id(s, previous) == m.previous || previous < s.disk.snapshot_index ||
                          Bug::no_consistency_check(ctx);
     if (previous > last || !matches) {
@@ -43,9 +43,10 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
     effects.send(from, AppendReply{m.term, true, last_new, m.round});
 }
 
-// A follower deletes entries only if they conflict with the received ones (Raft paper,
-// section 5.3). It keeps any further entries of its log, because the message may be a delayed one
-// and the follower may already have acknowledged those entries.
+// Stores the received entries, and returns the index of the last one. A follower deletes its own
+// entries only if they conflict with the received ones (Raft paper, section 5.3). Entries beyond
+// the received ones must stay, because this message may have been delayed and the follower may
+// already have acknowledged them.
 auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
     -> Index {
     const Log<Entry> before = s.disk.log;
@@ -67,8 +68,9 @@ auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m
     return index;
 }
 
-// Returns the hint that a follower sends with a rejection. The hint lets the leader skip all
-// entries of the conflicting term at once (Raft paper, end of section 5.3).
+// Returns the highest index at which the follower's log might still match the leader's. The
+// follower sends this index with a rejection, so that the leader can skip all entries of the
+// conflicting term at once (Raft paper, end of section 5.3).
 auto RaftLog::retry_index(const State& s, Index rejected) -> Index {
     if (rejected > s.disk.log.last_index()) {
         return s.disk.log.last_index();
@@ -153,8 +155,9 @@ void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& 
     replicate(s, ctx, {.term = s.disk.current_term, .value = command.value}, effects);
 }
 
-// Appends the entry and sends it to the followers. A follower that lacks more entries than fit into
-// one message gets this entry later, after it has acknowledged the earlier ones.
+// Appends the entry and sends it to the followers. A follower is skipped if its missing entries do
+// not fit into one message. That follower gets the new entry later, after it has acknowledged the
+// earlier entries.
 void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effects& effects) {
     append(s, entry);
     effects.persist();
@@ -166,8 +169,9 @@ void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effect
 }
 
 // The leader sends a follower the entries that start at that follower's nextIndex (Raft paper,
-// section 5.3). If a snapshot has replaced some of these entries, the leader first tries sending
-// only the entries after the snapshot, because sending a snapshot is expensive.
+// section 5.3). The leader's snapshot may have replaced some of these entries. Sending a snapshot
+// is expensive, so the leader first tries the entries after the snapshot. It sends the snapshot
+// only if the follower rejects them.
 void RaftLog::send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
                            std::int64_t round) {
     const Index next = s.memory.progress[to - 1].next_index;
@@ -181,13 +185,13 @@ bool RaftLog::fits_one_message(const State& s, const Context& ctx, NodeId to) {
     return s.disk.log.last_index() - ctx.options.max_entries < s.memory.progress[to - 1].next_index;
 }
 
-// A heartbeat is an AppendEntries with the follower's unacknowledged entries, so heartbeats also
-// resend the entries of lost messages.
+// Sends a heartbeat to each follower. The heartbeat is an AppendEntries that carries the entries
+// which the follower has not acknowledged yet, so it also makes up for lost messages.
 void RaftLog::broadcast(const State& s, const Context& ctx, const RoundHeartbeat& m,
                         Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { send_entries(s, ctx, node, effects, m.round); });
-    // AppendEntries is never sent while a disk write is in progress. If heartbeats must not wait
-    // for the disk, a separate Heartbeat is therefore sent too.
+    // AppendEntries has to wait while a disk write is in progress. So if the option
+    // `heartbeats_wait_for_disk` is off, also send a plain Heartbeat, which does not wait.
     if (!ctx.options.extensions.heartbeats_wait_for_disk) {
         followers(s, ctx).for_each([&](NodeId node) { effects.send(node, Heartbeat{m.term}); });
     }
@@ -220,7 +224,8 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
     const bool all_sent = fits_one_message(s, ctx, from) &&
                           s.memory.progress[from - 1].next_index > s.disk.snapshot_index;
     s.memory.progress[from - 1] = {.next_index = index + 1, .match_index = index};
-    // The leader sends entries only after it has written them, so its own disk has them too.
+    // The leader writes entries to its disk before it sends them. So the follower's reply also
+    // proves that the leader's own disk has the entries up to `index`.
     Index& written = s.memory.progress[ctx.self - 1].match_index;
     written = std::max(written, index);
     if (index < last && !all_sent) {
@@ -277,8 +282,9 @@ void RaftLog::advance_commit_index(State& s, const Context& ctx, Effects& effect
     }
 }
 
-// Normally a follower's reply shows that the leader's own write is complete. A leader that is a
-// quorum by itself may get no reply, so it sets a timer that expires when the write is complete.
+// A leader may count itself towards a commit only after its own disk write is complete. Normally it
+// learns this from a follower's reply. A leader that is a quorum by itself may never get a reply,
+// so it sets a timer that expires when the write is complete.
 void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
     Nodes itself;
     itself.insert(ctx.self);
@@ -292,9 +298,10 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
 
 // --- Clients (section 8) -------------------------------------------------------------------------
 
-// Answers the clients whose values are at indexes up to `last`. The leader needs no list of waiting
-// clients, because each uncommitted value of its own term has exactly one waiting client. The
-// answers are notes in the trace, which python/electionlab/traces/client_history.py collects.
+// Answers each client whose value is in an uncommitted entry up to index `last`. The leader needs
+// no list of waiting clients, because exactly one client waits for each uncommitted value of the
+// leader's term. An answer is recorded as a trace note instead of being sent as a message.
+// python/electionlab/traces/client_history.py collects these notes.
 void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
                              Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {

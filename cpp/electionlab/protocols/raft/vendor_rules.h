@@ -20,16 +20,17 @@ struct RaftVendorRules : RaftMessages {
 
     // --- Backoff: the election timeout grows after each failed election --------------------------
 
-    // Counts an election timeout. The count stops growing once the backoff has reached its limit,
-    // so that the model checker sees only finitely many states.
+    // Counts an election timeout, which lengthens the backoff. Counting stops once the backoff has
+    // reached its limit, so that the model checker sees only finitely many states.
     EL_COLD static void count_timeout(State& s, const Context& ctx) {
         if (timer_with_backoff(s, ctx).max < ctx.options.extensions.backoff_limit) {
             ++s.memory.extensions.timeouts;
         }
     }
 
-    // The first timeout only starts an election. Each further timeout means that an election has
-    // failed, and doubles the maximum of the election timeout.
+    // Returns the election timer, lengthened by the backoff. A node's first timeout only starts an
+    // election, so it causes no backoff. Each further timeout means that an election has failed,
+    // and doubles the upper end of the timeout's range, up to `backoff_limit`.
     EL_COLD static TimerSpec timer_with_backoff(const State& s, const Context& ctx) {
         const Duration limit = ctx.options.extensions.backoff_limit;
         TimerSpec timer = ctx.options.election_timer();
@@ -41,9 +42,9 @@ struct RaftVendorRules : RaftMessages {
 
     // --- Priority takeover: the leader hands over to a node with a higher priority ---------------
 
-    // Transfers the leadership to a follower with a higher priority. The follower has just replied,
-    // so it is known to be alive. Its log must also have caught up, because it could not win the
-    // election otherwise.
+    // Transfers the leadership to `follower` if that node has a higher priority than the leader.
+    // The follower has just replied, so it is known to be alive. The follower's log must also be up
+    // to date, because the follower could otherwise lose the election.
     static void transfer_to_higher_priority(State& s, const Context& ctx, NodeId follower,
                                             Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
@@ -59,15 +60,18 @@ struct RaftVendorRules : RaftMessages {
 
     // --- A failure detector that is separate from Raft's heartbeats ------------------------------
 
-    // The failure detector uses the heartbeat timer, whatever the node's role is.
+    // Starts the failure detector's timer. The detector shares the heartbeat timer, so that timer
+    // then runs at every node, and not only at the leader.
     static void start_detector(const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.failure_detector) {
             effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
         }
     }
 
-    // The failure detector's pings are not simulated, only the replies to them. The detector knows
-    // nothing about Raft, so its replies carry term 0, which no leader ever has.
+    // Tells the failure detectors of all other nodes that this process is alive. A real detector
+    // sends pings and gets replies, but only the replies are simulated. They are sent as
+    // HeartbeatReply with term 0. No leader ever has term 0, so the receiver can tell them from
+    // Raft's own replies.
     EL_COLD static void announce_alive(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[reports_process_alive] tells the failure detectors that its process is alive");
@@ -78,8 +82,10 @@ struct RaftVendorRules : RaftMessages {
         start_detector(ctx, effects);
     }
 
-    // When the failure detector reports that a process is alive, the node assumes that the process
-    // also works as its leader or follower. That assumption may be wrong.
+    // Handles the failure detector's report that the process of node `from` is alive. A follower
+    // treats a report about its leader like a heartbeat. A leader with CheckQuorum treats the
+    // report like a follower's reply. Either may be misled, because Raft may have stopped working
+    // in a live process.
     static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
         if (from == s.memory.leader) {
             effects.note(

@@ -1,11 +1,11 @@
-// A replicated log as a value that is cheap to copy and to compare.
+// A replicated log that is cheap to copy and to compare.
 //
-// The engine copies a node's disk at every write and compares logs at every event, so neither
-// operation may take time in proportion to the log's length. The entries therefore form an
-// immutable linked list, newest first, and copies of a log share its links. Each link holds a
-// 64-bit digest of all entries up to that link, and logs are compared by these digests. Each link
-// also has a shortcut to an earlier link. The shortcuts span 1, 3, 7, 15, ... entries, so any index
-// is reached in O(log n) steps.
+// The engine copies a node's disk at every write and compares logs at every event, so both
+// operations must be fast even for a long log. The entries therefore form an immutable linked list,
+// newest first, and copies of a log share the list's links. Each link holds a 64-bit hash
+// (`digest`) of all entries up to that link, so comparing two logs only compares two hashes. Each
+// link also has a shortcut to an earlier link. The shortcuts span 1, 3, 7, 15, ... entries, so any
+// index is reached in O(log n) steps.
 #pragma once
 
 #include <algorithm>
@@ -20,8 +20,8 @@
 
 namespace electionlab {
 
-/// A log whose indexes start at 1. A log can be a field of a node's state or of a message, where it
-/// is displayed as a list.
+/// A list of log entries whose indexes start at 1. A `Log` can be a field of a node's state or of a
+/// message. Such a field is displayed as a list of its entries.
 template <class Entry>
 class Log {
  public:
@@ -122,14 +122,15 @@ class Log {
                 const Link* next = previous->shortcut;
                 if (next != nullptr && next->shortcut != nullptr &&
                     previous->index - next->index == next->index - next->shortcut->index) {
-                    // The previous link's shortcut and the shortcut after it are equally long, so
-                    // the new link's shortcut jumps over both.
+                    // Two consecutive shortcuts, starting at the previous link, span the same
+                    // number of entries. The new link's shortcut jumps over both of them.
                     shortcut = next->shortcut;
                 }
             }
             hash_into(digest, entry);
         }
-        // Frees the chain in a loop, because recursion would overflow the stack on a long log.
+        // Frees the earlier links in a loop, because recursive destructor calls would overflow the
+        // stack on a long log.
         ~Link() {
             while (previous.use_count() == 1) {
                 previous = std::shared_ptr<const Link>(previous->previous);

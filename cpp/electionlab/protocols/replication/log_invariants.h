@@ -2,14 +2,15 @@
 // are from Figure 3 of the Raft paper. The fifth property in that figure, election safety, is
 // checked in node/election_safety.h. docs/protocols/logs.md explains them all.
 //
-// A protocol P provides:
+// To use these invariants, a protocol P must provide the following members:
 //
 //     using Logs = LogInvariants<P>;
 //     static LogView<Entry> log(const State&);    also called for a node that is down
 //     GhostState<Entry> ghost;                    a field of its Memory, which no rule may touch
 //     P::properties()                             returns Logs::properties() and any of its own
 //
-// An entry is a number, or a struct with a `label()`. If entries have no field `term`, P also has:
+// `Entry` must be a number, or a struct with a method `label()`. If `Entry` has no field `term`, P
+// must also provide the first of these two functions:
 //
 //     P::term_at(state, index)                    the term that an entry belongs to
 //     P::logs_match(state, state)                 optional: replaces Raft's form of log matching
@@ -28,24 +29,28 @@ namespace electionlab {
 template <class Entry, class Term = Epoch>
 struct LogView {
     const Log<Entry>& entries;  ///< All entries, including those that a snapshot covers.
-    Term term{};                ///< The node's current term, ballot, view or epoch.
+    /// The node's current term, or the protocol's equivalent (a ballot, a view or an epoch).
+    Term term{};
     std::int64_t committed = 0;
     std::int64_t applied = committed;
     std::int64_t compacted = 0;  ///< The last index that the node's snapshot covers.
 };
 
-/// Ghost state, which records facts about a node's past that only the invariants read. These facts
-/// survive a crash and the loss of the node's disk.
+/// Facts about a node's past that are recorded only for checking the invariants ("ghost state").
+/// The protocol never reads them. They survive a crash, and even the loss of the node's disk.
 ///
-/// Every field here adds states to the model checker's search, so the record is kept small. It
-/// holds only the entries that the node committed as a leader, because every commit starts at a
-/// leader. The flags `overwrote` and `dropped` are never set in a correct run.
+/// The struct is kept small, because every field increases the number of states that the model
+/// checker must explore. It records only the entries that the node committed as a leader, which is
+/// enough because every entry is first committed by a leader. The flags `overwrote` and `dropped`
+/// are never set in a correct run.
 template <class Entry, class Term = Epoch>
 struct GhostState {
-    Log<Entry> committed;    ///< The longest prefix that the node has committed as a leader.
-    Term term{};             ///< The term in which the node committed that prefix.
-    bool overwrote = false;  ///< The node removed or changed an entry while it was the leader.
-    bool dropped = false;    ///< The node removed or changed an entry that it knew was committed.
+    Log<Entry> committed;  ///< The longest prefix that the node has committed as a leader.
+    Term term{};           ///< The term in which the node committed that prefix.
+    /// Whether the node has removed or changed an entry while it was the leader.
+    bool overwrote = false;
+    /// Whether the node has removed or changed an entry that it knew to be committed.
+    bool dropped = false;
     EL_FIELDS(GhostState, committed, term, overwrote, dropped)
 };
 
@@ -78,9 +83,10 @@ class LogInvariants {
         ghost.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
         ghost.dropped |= !now.entries.starts_with(entries, before.committed);
-        // Record the entries that the node has committed as a leader. `same_term` includes a leader
-        // that commits and steps down in the same event. If the new commit contradicts the recorded
-        // entries, the old record is kept, so that an invariant reports the contradiction.
+        // Record the entries that the node has committed as a leader. The test of `same_term`
+        // covers a leader that commits and then steps down in the same event. If the new commit
+        // contradicts `ghost.committed`, the old entries are kept, so that an invariant reports the
+        // contradiction.
         if ((leads || same_term) && now.committed > ghost.committed.last_index() &&
             now.entries.starts_with(ghost.committed)) {
             ghost.committed = now.entries.prefix(now.committed);
@@ -94,10 +100,10 @@ class LogInvariants {
         auto ghost = std::move(s.memory.ghost);
         s.memory = {};
         if (was_writing) {
-            // A leader that is a quorum by itself commits an entry before its disk write is
-            // complete. No other node has heard of that commit, because messages wait for the
-            // write. If the crash loses the entry, the commit is therefore removed from the ghost
-            // state.
+            // The crash interrupted a disk write. A leader that is a quorum by itself may already
+            // have committed entries of that write. No other node can know of this commit, because
+            // messages are sent only after the write. So remove the lost entries from
+            // `ghost.committed`, as if they had never been committed.
             auto& committed = ghost.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
@@ -105,7 +111,8 @@ class LogInvariants {
         s.memory.ghost = std::move(ghost);
     }
 
-    /// Returns the node's log as a list of rows, in the same format for all protocols.
+    /// Returns the node's log as a list with one dictionary per entry. The keys are the same for
+    /// all protocols.
     static Value show(const State<P>& s) {
         const auto log = P::log(s);
         Value::List rows;
@@ -173,8 +180,8 @@ class LogInvariants {
         });
     }
 
-    /// No node drops an entry that it knows to be committed, and every entry that a leader has
-    /// ever committed is still in some node's log.
+    /// Checks two conditions. No node drops an entry that it knows to be committed. And every entry
+    /// that a leader has ever committed is still in the log of at least one node.
     static bool no_committed_entry_lost(const Nodes& nodes) {
         const auto keeps_its_own = [&](NodeId node) {
             const auto log = P::log(nodes.state(node));
@@ -183,7 +190,8 @@ class LogInvariants {
         };
         const auto survives = [&](NodeId node) {
             const auto& committed = nodes.state(node).memory.ghost.committed;
-            // The entries may be spread over several logs, because Multi-Paxos allows holes.
+            // Look for each committed entry separately. A Multi-Paxos log can have holes, so there
+            // may be no single log that holds all of the entries.
             for (std::int64_t index = committed.last_index(); index > 0; --index) {
                 bool held = false;
                 for (NodeId other = 1; other <= nodes.members(); ++other) {
@@ -208,9 +216,10 @@ class LogInvariants {
         if constexpr (requires { P::logs_match(a, b); }) {
             return P::logs_match(a, b);
         } else {
-            // Search backwards for an index at which the terms are equal although the logs differ
-            // up to it. Terms never decrease along a log, so the search can skip all entries whose
-            // term is newer than the other log's term at the current index.
+            // Log matching is violated if the logs have the same term at an index but differ at or
+            // before that index. Search backwards for such an index. Terms never decrease along a
+            // log, so the search can skip the entries of one log that have a newer term than the
+            // other log has at `index`.
             const auto first = P::log(a), second = P::log(b);
             std::int64_t index = std::min(first.entries.last_index(), second.entries.last_index());
             while (!first.entries.starts_with(second.entries, index)) {
@@ -226,10 +235,10 @@ class LogInvariants {
         }
     }
 
-    /// Returns whether holds(entries, count, term) is true for both of the node's committed
-    /// prefixes. One is the prefix that the node now regards as committed, and the other is the
-    /// prefix that it once committed as a leader. In each call, the first `count` entries were
-    /// committed in `term` or earlier.
+    /// Calls holds(entries, count, term) for two prefixes, and returns whether both calls return
+    /// true. The first prefix is the part of its log that the node now regards as committed. The
+    /// second is the prefix that the node once committed as a leader. The arguments mean that the
+    /// first `count` of `entries` were committed in `term` or earlier. An empty prefix is skipped.
     static bool all_commits(const State<P>& s, const auto& holds) {
         const auto log = P::log(s);
         const auto& ghost = s.memory.ghost;
