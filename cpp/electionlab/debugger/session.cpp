@@ -17,12 +17,13 @@ using List = Value::List;
 constexpr std::int64_t max_events = 20'000;
 constexpr std::int64_t animation_events = 200;
 constexpr std::int64_t max_compared_rows = 200;
-// A recording stores a full state once per this many events, and only differences in between.
+// An exported recording stores a full snapshot once per this many events. For the events in
+// between, it stores only the differences from the previous snapshot.
 constexpr std::int64_t key_interval = 128;
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
-// The animation ends if the next event is further away than this. The value must equal FAR_MS in
-// the page's JavaScript.
+// The animation ends if the next event is further in the future than this duration. The value must
+// equal FAR_MS in the JavaScript of the debugger's page.
 constexpr Duration far_future = seconds(10'000);
 constexpr const char* by_hand_note =
     "Nothing happens on its own here: choose a message or a timer.";
@@ -46,15 +47,15 @@ Instant next_due(const Cluster& cluster) {
     return soonest;
 }
 
-// Advances the cluster's clock to `time`, unless an event is due by then.
+// Advances the cluster's clock to `time`. Does nothing if an event is due at or before `time`.
 void wait_until(Cluster& cluster, Instant time) {
     if (cluster.now() < time && time < next_due(cluster)) {
         cluster.run(time, 1, StopWhen::never, {});
     }
 }
 
-// Returns a predicate that is true after an event in which a node becomes leader, or stays leader
-// with a new epoch.
+// Returns a predicate that detects a new leader. The predicate is true after an event in which a
+// node became leader, or in which a leader moved to a new epoch.
 std::function<bool(const Event&)> new_leader_in(const Cluster& cluster) {
     auto test = [&cluster, views = std::vector<View>(cluster.members())](const Event&) mutable {
         bool found = false;
@@ -155,8 +156,8 @@ Branch& Session::add_branch(const std::string& origin) {
     return branches_.back();
 }
 
-// Saves the events after the current one as a new branch. Call it before changing the run at an
-// earlier event, because that change discards all later events.
+// Saves the events after the current event as a new branch of the run. Call this function before
+// changing the run at a past event, because such a change discards all later events.
 void Session::save_later_events(bool displaced) {
     if (!branch().in_past()) {
         return;
@@ -200,8 +201,8 @@ Value Session::answer(const Value& request) {
     for (Branch& each : branches_) {
         each.refresh();
     }
-    // This error is returned if no handler matches. It lists "export" too, although the session's
-    // caller handles that request.
+    // Build the error message for an unknown request, which lists all valid requests. The list
+    // includes "export", although the session's caller handles that request.
     std::string error = "do=" + show(request["do"]) + ": must be one of export";
     try {
         for (const auto& [name, handler] : handlers) {
@@ -250,9 +251,9 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
     return reply;
 }
 
-// Returns the number of the event that the page shows, which is the request's `event`. If the
-// request also has `at_ms`, the page is playing an animation that may be ahead of the recorded run,
-// so the number may exceed the last recorded event.
+// Returns the number of the event that the debugger's page shows, which is `request["event"]`. A
+// request with the key `at_ms` comes from a running animation. An animation can be ahead of the
+// recorded run, so its event number may exceed the last recorded event.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
     return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
@@ -298,8 +299,9 @@ Value::Dict Session::seek(const Value& request) {
     return state(request);
 }
 
-// Returns the states and trace rows that follow an event, for the page's animation. Events beyond
-// the end of the recorded run are simulated on a copy of the cluster, so the run is unchanged.
+// Returns the snapshots and trace rows that the debugger's page needs to animate the run from a
+// given event on. Events beyond the end of the recorded run are simulated on a copy of the cluster,
+// so the run is unchanged.
 Value::Dict Session::animation(const Value& request) {
     const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
@@ -327,8 +329,9 @@ Value::Dict Session::advance(const Value& request) {
     return state_with(request, "idle", idle);
 }
 
-// Runs to the next leader change, violation or condition. The search uses a copy of the cluster, so
-// the run stays where it is if nothing is found.
+// Runs until the leader changes, an invariant is violated, or a given condition holds. The
+// request's key `what` selects one of the three. The search uses a copy of the cluster, so the real
+// cluster does not advance if nothing is found.
 Value::Dict Session::run_to(const Value& request) {
     if (by_hand_) {
         throw InvalidArgument(by_hand_note);
@@ -406,7 +409,8 @@ Value::Dict Session::act(const Value& request) {
     }
 
     go_to(event);
-    // Save the later events as a branch, unless the page reports that the user has not seen them.
+    // An action at a past event replaces all later events. Save those events as a branch, unless
+    // the request says that the user has never seen them.
     if (request["unseen"] != Value(true)) {
         save_later_events(true);
     }
@@ -457,8 +461,9 @@ Value::Dict Session::switch_to(const Value& request) {
 
 // --- inspecting the run --------------------------------------------------------------------------
 
-// Returns the state of another branch, by default at the current simulated time. The reply also
-// holds the trace rows of both branches since they diverged.
+// Compares the current branch of the run with another branch. The reply holds a snapshot of the
+// other branch, by default at the current simulated time. It also holds the trace rows that each
+// branch has added since the two diverged.
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];
@@ -493,8 +498,8 @@ Value::Dict Session::bookmark(const Value& request) {
     return state(request);
 }
 
-// Exports the current branch as JSON lines that a page can play without an engine: a header, every
-// trace row, and the state after every event.
+// Exports the current branch of the run as JSON Lines, so that a web page can play it back without
+// the simulator. The output holds a header, every trace row, and the state after every event.
 Value::Dict Session::record(const Value&) {
     const Trace& trace = branch().trace();
     const std::int64_t last = branch().last();

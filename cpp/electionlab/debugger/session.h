@@ -1,7 +1,9 @@
-// The back end of the debugger. It holds the branches of a run and answers the page's requests.
+// The back end of the debugger. It holds the alternative histories (branches) of a run, and answers
+// requests from the debugger's web page.
 //
-// Requests and replies are JSON-like dictionaries. They pass through the Python module in a
-// notebook and through the WebAssembly module in a saved page, so both behave alike.
+// Requests and replies are JSON-like dictionaries. A notebook sends them through the Python module,
+// and a saved web page sends them through the WebAssembly module. The debugger therefore behaves
+// the same in both.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +19,12 @@
 
 namespace electionlab::debugger {
 
-/// The names of the actions that a page may request, which are those that take effect immediately.
+/// Returns the names of the actions that the debugger's page may request. Only actions that take
+/// effect immediately are allowed.
 std::vector<std::string> allowed_actions();
 
-/// Hooks for a caller that wraps clusters in objects of its own, as Python does.
+/// Callbacks for a program that embeds the debugger and wraps each cluster in an object of its own,
+/// as the Python bindings do.
 struct Host {
     /// Copies the cluster of the current branch for a new branch.
     std::function<std::shared_ptr<Cluster>(Cluster&)> fork = [](Cluster& c) { return c.fork(); };
@@ -33,16 +37,18 @@ struct Host {
 struct Branch {
     std::string name;
     std::shared_ptr<Cluster> cluster;
-    std::int64_t parent = -1;  ///< index of the branch that it was forked from; -1 for the first
+    /// The index of the branch from which this branch was forked, or -1 for the first branch.
+    std::int64_t parent = -1;
     /// The number of the last event that this branch shares with its parent.
     std::int64_t parted = 0;
     /// If set, the branch ends at this event, although its cluster has recorded later events. A
     /// fork or an undo sets this field, and the next new event clears it.
     std::optional<std::int64_t> end{};
-    /// Whether this branch was created to save the events that an action in the past replaced.
-    /// Undoing that action switches back to this branch.
+    /// True if the user applied an action at a past event, and this branch was created to save the
+    /// events that were replaced. Undoing that action switches back to this branch.
     bool displaced = false;
-    std::int64_t version = 0;  ///< incremented whenever the trace rows change
+    /// A counter that is incremented whenever the branch's trace changes.
+    std::int64_t version = 0;
     std::optional<Trace> cached{};
     std::tuple<std::int64_t, std::size_t, std::shared_ptr<const Action>> seen{};
 
@@ -54,20 +60,22 @@ struct Branch {
     const Trace& trace();
     /// Marks the trace rows as changed, and drops the cached trace.
     void touch();
-    /// Picks up changes that were made to the cluster outside the session.
+    /// Checks whether code outside the debugger has changed the cluster, and if so, drops the
+    /// cached trace.
     void refresh();
 };
 
 class Session {
  public:
-    /// `cluster` becomes the first branch, and must record its history. The keys of `options` are:
-    /// - `by_hand`: if true, no event happens automatically after the recorded run.
+    /// Starts a debugging session with `cluster` as its first branch. The cluster must record its
+    /// history. The keys of `options` are:
+    /// - `by_hand`: if true, the user must trigger every event after the end of the recorded run.
     /// - `bookmarks`: a list of {event, label}.
-    /// - `appearance`: entries that are passed on to the page in `about`.
+    /// - `appearance`: display settings, which are passed on to the debugger's page in `about`.
     Session(std::shared_ptr<Cluster> cluster, const Value& options, Host host = {});
 
-    /// Carries out the request that the key `do` names, and returns the reply. If the request is
-    /// invalid, the reply has the key `error`.
+    /// Carries out a request and returns the reply. `request["do"]` names the kind of request. If
+    /// the request is invalid, the reply has the key `error`.
     Value answer(const Value& request);
 
     [[nodiscard]] std::int64_t current() const { return current_; }
@@ -85,21 +93,24 @@ class Session {
     // Each of these functions handles one kind of request. The comment next to a function lists the
     // keys that it reads from the request.
     Dict hello(const Value& request);
-    // Reads the key `version`. The reply includes the timeline only if that version is outdated.
+    // Reads the key `version`, which identifies the trace that the debugger's page already has. The
+    // reply includes the timeline only if that version is outdated.
     Dict state(const Value& request);
-    Dict animation(const Value& request);  // key: event
+    Dict animation(const Value& request);  // reads the request's key `event`
     Dict step(const Value& request);
-    Dict seek(const Value& request);     // keys: event, at_ms
-    Dict advance(const Value& request);  // key: to_ms
-    Dict run_to(const Value& request);   // keys: what, within_ms
+    Dict seek(const Value& request);     // reads the request's keys `event` and `at_ms`
+    Dict advance(const Value& request);  // reads the request's key `to_ms`
+    Dict run_to(const Value& request);   // reads the request's keys `what` and `within_ms`
     Dict settle(const Value& request);
-    Dict act(const Value& request);   // keys: actions, event, at_ms, unseen
-    Dict undo(const Value& request);  // key: event
+    // Reads the request's keys `actions`, `event`, `at_ms` and `unseen`.
+    Dict act(const Value& request);
+    Dict undo(const Value& request);  // reads the request's key `event`
     Dict fork(const Value& request);
-    Dict switch_to(const Value& request);  // key: branch
-    Dict compare(const Value& request);    // keys: branch, event
-    Dict rows(const Value& request);       // keys: first, last
-    // Reads the key `label` to add a bookmark, or `remove` with the index of a bookmark to delete.
+    Dict switch_to(const Value& request);  // reads the request's key `branch`
+    Dict compare(const Value& request);    // reads the request's keys `branch` and `event`
+    Dict rows(const Value& request);       // reads the request's keys `first` and `last`
+    // Adds a bookmark with the request's `label`. If the request has the key `remove`, it deletes
+    // the bookmark with that index instead.
     Dict bookmark(const Value& request);
     Dict record(const Value& request);
 

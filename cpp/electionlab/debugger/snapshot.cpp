@@ -35,7 +35,7 @@ Value exact(const Value& value) {
 }
 
 // Returns how many votes (or Paxos promises) a node has collected, and for which candidate. Returns
-// null if it has none.
+// null if the node has collected none.
 Value votes_of(const Value& memory, NodeId node) {
     for (const char* name : {"votes", "promises", "starting"}) {
         const auto* held = memory[name].get_if<List>();

@@ -1,7 +1,7 @@
 // The data that the debugger's page draws: facts about a run, snapshots of its state, and trace
 // rows.
 //
-// JavaScript cannot represent integers beyond 2^53 exactly, so they are sent as strings.
+// JavaScript cannot represent integers beyond 2^53 exactly, so such integers are sent as strings.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,8 @@ namespace electionlab::debugger {
 /// The debugger's page fetches trace rows in chunks of this size.
 inline constexpr std::int64_t chunk_rows = 256;
 
-/// The facts that all branches of a run share: protocol, nodes, seed, timers and commands.
+/// Returns the facts that never change during a run, such as the protocol, the number of nodes, the
+/// seed, and the names of the timers and commands.
 Value::Dict about(const Cluster& cluster);
 
 /// The current state: nodes, pending events, cut links and the number of violations.
@@ -29,22 +30,22 @@ Value difference(const Value& before, const Value& after);
 /// Returns the trace rows in [first, last), each with the line of text that the page's log shows.
 Value::List log_rows(const Trace& trace, std::int64_t first, std::int64_t last);
 
-/// Returns a summary of a run for the page's timeline, with these keys:
+/// Returns a summary of a run for the timeline on the debugger's page, with these keys:
 /// - `rows`: the number of trace rows.
-/// - `starts`: [event, ms] for the first row of each chunk.
-/// - `views`: the changes of the nodes' views, as columns.
+/// - `starts`: [event, ms] for the first trace row in each chunk of `chunk_rows` rows.
+/// - `views`: every change of a node's role, leader or epoch, stored as parallel arrays.
 /// - `marks`: [event, ms, node, kind, action] for each new leader, violation and action.
 /// - `kinds`: the kinds of message that were sent.
 /// - `links`: the pairs of nodes [a, b] that exchanged messages.
 Value timeline(const Trace& trace);
 
-/// The number of trace rows up to and including those of `event`.
+/// Returns the number of trace rows that were written up to and including event number `event`.
 std::int64_t rows_through(const Trace& trace, std::int64_t event);
 
-/// The last event that has happened by the given time.
+/// Returns the number of the last event that happened at or before `time`.
 std::int64_t event_at(const Trace& trace, Instant time);
 
-/// The last event up to which two traces are identical.
+/// Returns the number of the last event before the two traces diverge.
 std::int64_t last_shared_event(const Trace& one, const Trace& other);
 
 }  // namespace electionlab::debugger

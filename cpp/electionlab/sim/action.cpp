@@ -12,9 +12,9 @@
 namespace electionlab {
 namespace {
 
-// Which symbolic targets, such as "leader" or "random", a parser accepts. Each value is the number
-// of the last accepted `Target`. `untriggered` accepts all but "trigger", which only the action
-// inside a `when` may use.
+// Says which symbolic node names, such as "leader" or "random", a parser accepts. A value n accepts
+// the `Target` values from 1 to n. `untriggered` accepts every name except "trigger", because
+// "trigger" is valid only inside a `when` action.
 enum class Targets : std::uint8_t { none, leader, untriggered = 3, all };
 Action read_action(const Value& value, const ActionScope& scope, Targets targets);
 
@@ -142,8 +142,8 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Returns the field descriptions with narrower bounds, so that a field that holds node ids accepts
-// only the nodes of this cluster.
+// Returns a copy of `fields` in which every field that holds node ids is limited to the ids of this
+// cluster.
 std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
     for (FieldInfo& field : fields) {
         const bool is_node = field.high == std::numeric_limits<NodeId>::max();
@@ -178,8 +178,8 @@ void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) 
                 action.fields, kind.name);
 }
 
-// Validates the fields of a `set_state` action. A Python protocol's fields are unknown until it
-// runs, so they are not checked here.
+// Validates the fields of a `set_state` action. The fields of a protocol written in Python are not
+// checked here, because they are unknown until the protocol runs.
 void check_state(const Action& action, const ActionScope& scope) {
     std::vector<FieldInfo> all;
     for (const auto* part : {&description_of(scope).disk, &description_of(scope).memory}) {
@@ -292,8 +292,8 @@ bool has_links(ActionKind kind) {
     return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
-// Reads an action's senders and receivers. If one of the two is given, the other is required too,
-// except in an action on a message in flight.
+// Reads an action's senders and receivers. An action on a message in flight may name just one of
+// the two. Any other action that names one must also name the other.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
     const Value& sender = in.take("sender");
     const Value& receiver = in.take("receiver");

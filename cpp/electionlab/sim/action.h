@@ -24,20 +24,22 @@ namespace electionlab {
 /// The kinds of action. Trace files store these numbers, so append new kinds and never renumber.
 enum class ActionKind : std::uint8_t {
     /// Stops a node. The node loses its memory, its unfinished writes and its unsent messages. If
-    /// it has not started yet, its start is cancelled.
+    /// the node has not started yet, its start is cancelled.
     crash,
     restart,  ///< starts a crashed node again, with its old disk or an empty one
-    /// Freezes a node, like a garbage collection or SIGSTOP. Its events and its unsent messages are
-    /// held until it resumes.
+    /// Freezes a node, like a garbage collection pause or SIGSTOP. The node's events and unsent
+    /// messages are held until the node resumes.
     pause,
     resume,
     partition,  ///< cuts every link between nodes of different groups
     cut,        ///< cuts the links from some nodes to others, in one or both directions
-    heal,       ///< restores the cut links from some nodes to others, or all cut links
+    /// Restores the cut links between the given nodes. If no nodes are given, it restores all cut
+    /// links.
+    heal,
     set_link,   ///< changes the delay, loss rate or other settings of links
     set_clock,  ///< sets a node's clock: its offset, its rate, or both
-    /// Sets how long a node takes to process each message. Timers and the node's start still take
-    /// no time.
+    /// Sets how long a node takes to process each message. Timer and start events still take no
+    /// time.
     slow,
     set_disk,  ///< sets how long each durable write of a node takes
     /// Delivers a message in flight now. If several messages match, the one that is due first is
@@ -69,7 +71,7 @@ enum class Target : std::uint8_t {
     leader,    ///< the acting leader with the highest epoch
     follower,  ///< the lowest-numbered live node that is not a leader
     random,    ///< a random live member, chosen by the seed
-    trigger,   ///< the node whose event met the condition of a `when` action
+    trigger,   ///< the node that met the condition of the enclosing `when` action
 };
 
 /// Returns the reserved node id that represents a symbolic target, such as "the leader", in a list
@@ -81,8 +83,9 @@ constexpr Target target_of(NodeId node) {
                                                 : Target::node;
 }
 
-/// The condition of a `when` action. It is met when a node takes the given role and epoch, or sends
-/// a message of the given kind.
+/// The condition that triggers a `when` action. There are two forms. The first is met when a node
+/// reaches the given role and epoch. The second is met when a node sends a message of the given
+/// kind.
 struct Condition {
     /// The node that must meet the condition. `no_node` means any node, and
     /// `placeholder(Target::leader)` means the current leader.
@@ -97,9 +100,9 @@ struct Condition {
 
 struct Action;
 
-/// Repeats an action at random times. If the action's target is `random`, or if it is a partition
-/// or a cut that names no nodes, the nodes are drawn again for each repetition. Each plan has its
-/// own random stream.
+/// A schedule that repeats an action, such as a crash, at random times. Each repetition draws new
+/// nodes if the action's target is `random`. It also draws new nodes for a partition or a cut that
+/// names no nodes. Each plan has its own stream of random numbers.
 struct FaultPlan {
     std::shared_ptr<const Action> action{};
     Distribution interval = Distribution::exponential(seconds(10));  ///< time between actions
@@ -107,8 +110,8 @@ struct FaultPlan {
     bool repair = true;  ///< whether each fault is undone after `repair_after`
     Instant from{};
     Instant until = Instant::never();
-    /// The minimum number of members to keep running. A crash or pause that would leave fewer is
-    /// skipped.
+    /// The minimum number of members to keep running. The plan skips a crash or a pause if fewer
+    /// members would remain.
     NodeId keep_up = 0;
     std::uint64_t seed = 0;
 };
@@ -119,11 +122,12 @@ struct Action {
     NodeId node = no_node;
     bool lose_disk = false;                  ///< whether a restart finds an empty disk
     std::optional<Duration> repair_after{};  ///< if set, a crash or pause ends after this long
-    /// The nodes that the action applies to. For a partition, each group is one side, and if there
-    /// is only one group, it is cut off from all other nodes. For actions on links and messages,
-    /// groups[0] holds the senders and groups[1] the receivers.
+    /// The nodes that the action applies to. For a partition, each group is one side. A single
+    /// group is cut off from all other nodes. For actions on links and messages, groups[0] holds
+    /// the senders and groups[1] holds the receivers.
     std::vector<std::vector<NodeId>> groups{};
-    /// Whether an action on links affects both directions. By default only `set_link` does.
+    /// Whether an action on links affects both directions. When an action is parsed, the default is
+    /// true for `set_link` and false for `cut` and `heal`.
     bool both_ways = false;
     /// The number of the message to deliver, drop, duplicate or delay. If it is 0, the action
     /// selects the earliest message of kind `message_kind` from a node in groups[0] to a node in
@@ -132,13 +136,14 @@ struct Action {
     std::optional<std::uint8_t> copy{};  ///< selects one copy of a duplicated message
     std::string message_kind{};          ///< the kind of message to select, or to send
     std::uint32_t timer = 0;             ///< the timer's index, for `fire` and `set_timer`
-    std::string timer_name{};            ///< the name of that timer
-    /// If the node has one such timer per peer, this is the peer whose timer is meant.
+    std::string timer_name{};            ///< the name of the timer with the index `timer`
+    /// For a timer that exists once per peer, this field selects the peer.
     NodeId about = no_node;
     std::string command{};  ///< the name of the command
     /// The field or option values of a `command`, `send`, `set_state` or `set_options` action.
     Value fields{};
-    bool waited = false;  ///< whether this command was deferred because its node was busy
+    /// True if this is a `command` action that was postponed because its node was busy.
+    bool waited = false;
     Duration duration{};  ///< the time span for `delay`, `tick`, `set_timer` and `start`
     /// The clock's new offset from true time, in a `set_clock` action.
     std::optional<Duration> clock_offset{};
@@ -161,21 +166,23 @@ struct Action {
     /// Completes a partition that has only one group, by adding all other nodes as the second
     /// group.
     void cut_from_all_others(NodeId actors);
-    /// Whether the action names nodes symbolically (such as "the leader") in `groups`, or selects a
-    /// message by its kind. The actual nodes or message are then looked up when the action is
-    /// executed.
+    /// Returns whether the action needs a lookup when it is executed. It needs one if `groups`
+    /// holds a symbolic node such as "the leader". It also needs one if it selects a message by
+    /// kind instead of by number.
     [[nodiscard]] bool is_unresolved() const;
     [[nodiscard]] Value to_value() const;
 };
 
-/// The nodes, services, messages, timers and commands that exist in a cluster. The parser rejects
-/// an action that refers to anything else.
+/// The context in which actions are parsed. It lists the nodes, services, messages, timers and
+/// commands of a cluster. The parser rejects an action that refers to anything else.
 struct ActionScope {
     NodeId actors = 0;
     /// The protocol's description. If it is null, an action cannot name any message, timer or
     /// command.
     const Description* protocol = nullptr;
-    std::vector<std::string> services{};  ///< the names of the services, in node order
+    /// The names of the services (nodes that are not members, such as a lease manager), in the
+    /// order of their node ids.
+    std::vector<std::string> services{};
     ClusterOptions options{};
 };
 /// Returns the `ActionScope` of a cluster with this protocol, these options and this many members.

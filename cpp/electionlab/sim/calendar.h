@@ -1,9 +1,9 @@
 // A calendar queue (Brown 1988), used as the event queue when many events are pending.
 //
-// Time is divided into buckets of equal length, called days. The keys (events) of the current day
-// are in a heap. Each of the following days is an unsorted list in a ring buffer, and keys too late
-// for the ring are in an overflow heap. In the worst case a key passes through both heaps. The
-// length of a day adapts to the observed rate of events.
+// Time is divided into buckets of equal length, called days. Each event is represented by a key.
+// The keys of the current day are in a heap. Each following day is an unsorted list in a ring
+// buffer. Keys that lie beyond the end of the ring are in an overflow heap. In the worst case a key
+// passes through both heaps. The length of a day adapts to the observed rate of events.
 #pragma once
 
 #include <algorithm>
@@ -45,7 +45,8 @@ class Calendar {
         if (near_.empty()) {
             advance_day();
         }
-        // Periodically adapt the length of a bucket to the observed rate of events.
+        // Periodically adapt the time span of the calendar's buckets to the observed rate of
+        // events.
         if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {
             retune();
         }
@@ -124,8 +125,8 @@ class Calendar {
         mark(day, true);
         ++in_ring_;
     }
-    // Adds a key that is too far in the future for the ring of buckets to the overflow heap. A
-    // large overflow heap means that the buckets are too short, so the ring is then rebuilt.
+    // Adds a key to the overflow heap, because its time lies beyond the last bucket of the ring. If
+    // the overflow heap grows large, the buckets are too short, so the ring is rebuilt.
     EL_COLD void put_far(QueueKey key) {
         far_.push(key);
         if (far_.size() > heads_.size()) {
@@ -224,8 +225,8 @@ class Calendar {
         rebuild(bits, queued, all_keys());
     }
 
-    // Rebuilds the ring of buckets without a measured event rate. It estimates the mean time
-    // between events from the earlier half of the queued keys.
+    // Rebuilds the ring of buckets when no measured event rate is available. The mean time between
+    // events is estimated from the earlier half of the queued keys.
     EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);
@@ -265,7 +266,7 @@ class Calendar {
 
     // The keys of the current bucket. The earliest key of the whole queue is always among them.
     KeyHeap near_;
-    // The nodes of the buckets' linked lists, indexed by the slot that stores the event.
+    // The entries of the buckets' linked lists. An event's entry is at index `QueueKey::slot()`.
     std::vector<Link> links_;
     // The head of each bucket's linked list, as an index into `links_`.
     std::vector<std::uint32_t> heads_;
@@ -275,8 +276,9 @@ class Calendar {
     std::int64_t today_ = 0;
     int day_bits_ = 0;  // a bucket ("day") lasts 2^day_bits_ ns
     std::size_t in_ring_ = 0;
-    // Statistics since the bucket length was last tuned, which `retune` uses. `popped_` counts
-    // keys, `days_advanced_` counts buckets, and `skipped_` counts empty words of the bitmap.
+    // Statistics that `retune` uses to choose the bucket length. They cover the time since the last
+    // tuning. `popped_` counts removed keys, `days_advanced_` counts visited buckets, and
+    // `skipped_` counts skipped empty words of the bitmap `marks_`.
     std::int64_t tuned_at_ = 0, popped_ = 0, days_advanced_ = 0, skipped_ = 0, retune_after_ = 0;
     std::size_t max_size_ = 0;
 };

@@ -1,7 +1,7 @@
-// The interface to a running cluster that the bindings and Python use.
+// The interface through which the Python bindings control and inspect a simulated cluster.
 //
-// A cluster is a simulation plus the history that undo needs, which consists of a journal of
-// actions and periodic checkpoints.
+// A cluster is a simulation plus the history that is needed to undo steps. The history consists of
+// periodic checkpoints and a journal of the applied actions.
 #pragma once
 
 #include <cstdint>
@@ -44,8 +44,8 @@ struct JournalEntry {
 /// throws to cancel the operation.
 using NextBatch = std::function<std::int64_t()>;
 
-/// Pointers to the type-erased parts of a node's state. `durable` is the disk that the node would
-/// have if it crashed now.
+/// Type-erased pointers to the parts of a node's state. `durable` is the disk state that would
+/// survive if the node crashed now.
 struct NodeState {
     const void* disk;
     const void* durable;
@@ -56,23 +56,26 @@ class Cluster {
  public:
     virtual ~Cluster() = default;
 
-    // --- running; see `Simulation` ---
+    // --- running the cluster (see `Simulation` for details) ---
     virtual const Event& step() = 0;
     virtual const Event& apply(const Action& action) = 0;
     /// Takes one step without advancing time. It runs an event that is due now, or else delivers
     /// the oldest message in flight. Returns nullptr if there is neither.
     virtual const Event* settle_step() = 0;
-    /// Runs until the time `until`, for at most `max_steps` steps, or until `stop` holds or `watch`
-    /// returns true. `stop` is also tested before the first step. If nothing else ends the run, the
-    /// clock advances to `until`. Returns whether `stop` or `watch` ended the run.
+    /// Runs the cluster until the time `until`, but for at most `max_steps` steps. The run ends
+    /// early if `stop` holds or if `watch` returns true after an event. `stop` is also tested
+    /// before the first step. If the run does not end early, the clock advances to `until`. Returns
+    /// whether `stop` or `watch` ended the run.
     virtual bool run(Instant until, std::int64_t max_steps, StopWhen stop,
                      const std::function<bool(const Event&)>& watch) = 0;
 
-    /// Starts over as another trial of the same seed, which is faster than making a new cluster.
-    /// Throws `InvalidArgument` if the cluster records its history.
+    /// Resets the cluster to time 0 with the same seed but another trial number, which gives it
+    /// different random numbers. This is faster than making a new cluster. Throws `InvalidArgument`
+    /// if the cluster records its history.
     virtual void start_trial(std::uint64_t trial) = 0;
 
-    // --- undo and replay; these throw `InvalidArgument` unless the cluster records ---
+    // --- undo and replay ---
+    // `seek` and `replay` throw `InvalidArgument` if the cluster does not record its history.
     virtual std::unique_ptr<Cluster> fork() const = 0;
     /// Moves backwards or forwards in the recorded run, to the state right after step `step`.
     virtual void seek(std::int64_t step) = 0;
@@ -83,8 +86,8 @@ class Cluster {
     virtual void replay(
         const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
         const NextBatch& next_batch = [] { return INT64_MAX; }) = 0;
-    /// Previews an action, or the next event if `action` is null. It runs that step on a copy of
-    /// the cluster and returns the step's trace.
+    /// Previews the effect of `action`, or of the next event if `action` is null. The step runs on
+    /// a copy of the cluster, and the trace of that step is returned.
     [[nodiscard]] virtual Trace peek(const Action* action) const = 0;
 
     // --- inspection ---
@@ -98,8 +101,9 @@ class Cluster {
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
     [[nodiscard]] virtual std::vector<PendingEvent> pending() const = 0;
-    /// Whether the condition is true now. That is the case if a node has the condition's role and
-    /// epoch, or if a message of the condition's kind is in flight.
+    /// Returns whether the condition is true now. A condition on a message is true if such a
+    /// message is in flight. Any other condition is true if a node has the given role and has
+    /// reached the given epoch.
     [[nodiscard]] virtual bool holds(const Condition& condition) const = 0;
     /// A node's state as a dictionary: {"disk": {...}, "memory": {...}, "clock_ms": ..., ...}.
     [[nodiscard]] virtual Value node(NodeId node) const = 0;
@@ -108,10 +112,11 @@ class Cluster {
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
     [[nodiscard]] virtual const FaultCounts& fault_counts() const = 0;
-    /// Message counts by kind and by node, drops by reason, and the leaders' share of the traffic.
+    /// Returns traffic statistics. They count messages by kind and by node, and dropped messages by
+    /// reason. They also give the leaders' share of all traffic.
     [[nodiscard]] virtual Value traffic() const = 0;
-    /// The trace of all steps so far, which is computed on demand. The reference is valid until the
-    /// cluster is next used.
+    /// Returns the trace of all steps so far. The trace is computed on demand, and the reference is
+    /// valid only until the next call on this cluster.
     [[nodiscard]] virtual const Trace& trace() const = 0;
     /// Extends the trace by at most `max_steps` steps, so that the caller can stay responsive.
     /// Returns whether the trace is complete.
@@ -121,10 +126,11 @@ class Cluster {
     [[nodiscard]] virtual const Description& description() const = 0;
     [[nodiscard]] virtual Value options() const = 0;
     [[nodiscard]] virtual const SimulationConfig& config() const = 0;
-    /// Explains why no leader can be elected in the current state. Empty if one can be.
+    /// Explains why no leader can be elected in the current state. Returns an empty string if an
+    /// election is possible.
     [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// The likely reason why no leader has been elected although one could be. Empty if none is
-    /// known.
+    /// Returns the likely reason why no leader has been elected, although an election is possible.
+    /// Returns an empty string if no reason is known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
     /// What the cluster is currently doing. The Python bindings set this during each call, so that
@@ -136,12 +142,12 @@ class Cluster {
 /// is given while the cluster has no leader.
 NodeId find_node(const Cluster& cluster, const Value& node);
 /// Explains why the members do not all follow one leader, although a node acts as leader. Returns
-/// an empty string if they do, or if no node acts as leader.
+/// an empty string if all members agree on the leader, or if there is no leader.
 std::string why_not_agreed(Cluster& cluster);
-/// The measures of a run as a dictionary, which Python shows as `metrics`. The keys include their
-/// units.
+/// Converts the measures of a run to the dictionary that Python exposes as `metrics`. The keys of
+/// times end in their unit, as in `elapsed_ms`.
 Value measures_to_value(const Monitor& monitor, Instant now);
-/// Converts a journal to and from its form in a trace file.
+/// These two functions convert a journal of actions to and from the form that a trace file stores.
 Value journal_to_value(std::span<const JournalEntry> journal);
 std::vector<JournalEntry> journal_from_value(const Value& journal, const ActionScope& scope);
 Value faults_to_value(const FaultCounts& counts);

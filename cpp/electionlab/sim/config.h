@@ -21,10 +21,11 @@ enum class WriteMode : std::uint8_t {
     pipelined,
 };
 
-/// The performance of a node's machine and disk, and the accuracy of its clock.
+/// The settings of one simulated node: the speed of its CPU and disk, its start time, and the
+/// accuracy of its clock.
 struct NodeConfig {
-    /// The time to handle one message. Messages are handled one at a time. Timers and the start
-    /// take no time, but they queue behind messages.
+    /// The time that the node needs to handle one message. Messages are handled one at a time.
+    /// Timer and start events take no time, but they wait behind earlier messages.
     Distribution processing;
     Distribution write_delay;     ///< the time that a durable write takes
     Distribution timer_lateness;  ///< the delay between a timer's expiry and its handler
@@ -33,8 +34,8 @@ struct NodeConfig {
     /// How much faster than true time the clock runs, in parts per billion. A slow clock has a
     /// negative drift.
     std::int64_t clock_drift_ppb = 0;
-    /// The upper end of a range of drifts. If it exceeds `clock_drift_ppb`, each trial draws the
-    /// node's drift from that range.
+    /// If this value exceeds `clock_drift_ppb`, each simulated run draws the node's drift at random
+    /// between the two values.
     std::int64_t clock_drift_max_ppb = 0;
     /// Whether the node has a monotonic clock. If false, setting the wall clock also changes the
     /// clock that handlers read as `context.clock`. Timers are never affected.
@@ -53,19 +54,20 @@ struct SimulationConfig {
     Network network;
     WriteMode write_mode = WriteMode::blocking;
     NodeConfig every_node;
-    /// The nodes whose configuration replaces `every_node`, sorted by node id.
+    /// Configurations for individual nodes, sorted by node id. Each one replaces `every_node` for
+    /// its node.
     std::vector<std::pair<NodeId, NodeConfig>> nodes;
     OptionsByNode options;
     NodeId initial_leader = no_node;
     /// Actions that are applied before the first event, usually to schedule faults.
     std::vector<Action> actions;
-    /// Whether two simultaneous leaders are a violation even if their epochs differ.
+    /// If true, two simultaneous leaders count as a safety violation even if their epochs differ.
     bool one_leader_at_a_time = false;
 
     [[nodiscard]] const NodeConfig& node(NodeId id) const;
     [[nodiscard]] Value to_value() const;
-    /// Parses a configuration. Throws `InvalidArgument` with the bad entry, its value and the
-    /// allowed values.
+    /// Parses a configuration. If an entry is invalid, it throws an `InvalidArgument` that names
+    /// the entry, its value and the allowed values.
     static SimulationConfig from_value(const Value& value, NodeId members,
                                        const ActionScope& scope);
 };

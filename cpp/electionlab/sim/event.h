@@ -13,13 +13,14 @@
 
 namespace electionlab {
 
-/// One step of a run, in which a node handles an input, a message is lost on arrival, or an action
-/// is applied.
+/// The description of one step of a run. In a step, a node handles an input, or a message is lost
+/// on arrival, or an action is applied.
 struct Event {
     /// The step's number, counted from 1. A value of 0 means that no event was left to run.
     std::int64_t step = 0;
     Instant at;
-    RowKind kind = RowKind::start;  ///< start, deliver, drop, timer, wait, lapse or action
+    /// The kind of step, which is `start`, `deliver`, `drop`, `timer`, `wait`, `lapse` or `action`.
+    RowKind kind = RowKind::start;
     /// A `DropReason`, an `ActionKind` or a `WaitReason`, depending on `kind`.
     std::uint8_t detail = 0;
     std::int8_t message_kind = -1;
@@ -39,15 +40,15 @@ struct PendingEvent {
     enum class Kind : std::uint8_t { message, timer, action, start, waiting };
 
     Kind kind = Kind::message;
-    /// When the event is due, unless an action interferes. For an event that is queued at a node,
-    /// this is the earliest possible time. It is `Instant::never()` while a paused node holds the
-    /// event.
+    /// The time at which the event is due. For an event that is queued at a busy node, this is the
+    /// earliest possible time. While a paused node holds the event, the time is `Instant::never()`.
     Instant at;
     WaitReason waits = WaitReason::none;  ///< why the event is queued
     NodeId node = no_node;                ///< the message's receiver, or the timer's owner
     NodeId peer = no_node;                ///< the message's sender, or the peer of a per-peer timer
-    std::int64_t message = -1;            ///< the message's number, by which actions refer to it
-    std::uint8_t copy = 0;                ///< distinguishes the copies of a duplicated message
+    /// The message's number. Actions such as `drop` use this number to select the message.
+    std::int64_t message = -1;
+    std::uint8_t copy = 0;  ///< distinguishes the copies of a duplicated message
     std::int8_t message_kind = -1;
     std::int8_t timer = -1;
     Instant sent;
@@ -57,22 +58,23 @@ struct PendingEvent {
 
 /// Counts how often each kind of fault was requested, and how often it had an effect.
 struct FaultCounts {
-    std::int64_t asked[action_kinds] = {};  ///< indexed by `ActionKind`
+    /// How often each kind of action was requested, indexed by `ActionKind`.
+    std::int64_t asked[action_kinds] = {};
     std::int64_t effective[action_kinds] = {};
     std::int64_t lost = 0;  ///< messages lost at random
     std::int64_t duplicated = 0;
     std::int64_t held_up = 0;  ///< messages delayed by reordering or retransmission
-    /// The number of messages that arrived after a later message on the same link. Counting starts
-    /// when the first message is sent on a link that can reorder messages.
+    /// The number of messages that were overtaken by a later message on the same link. Counting
+    /// starts only once a message has been sent on a link that can reorder messages.
     std::int64_t overtaken = 0;
-    std::int64_t cut = 0;  ///< messages lost to a cut link
+    std::int64_t cut = 0;  ///< messages lost because their link was cut
     std::int64_t receiver_down = 0;
     std::int64_t unsent = 0;         ///< messages never sent because their sender crashed
     std::int64_t writes_lost = 0;    ///< durable writes that a crash interrupted
     std::int64_t disks_lost = 0;     ///< how often a node lost a disk that was not empty
     std::int64_t held_by_pause = 0;  ///< messages, timeouts and starts queued at a paused node
-    /// The number of events that were queued at a busy node or that took processing time. An event
-    /// that did both is counted once.
+    /// The number of events that were delayed because their node was busy or slow. An event that
+    /// waited in the queue and then also took processing time is counted once.
     std::int64_t held_by_load = 0;
     std::int64_t timers_on_drifting_clocks = 0;  ///< timers set on a clock that drifts
 };

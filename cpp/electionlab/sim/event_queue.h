@@ -1,7 +1,7 @@
 // The priority queue of future events. It is a sorted array while it is small, and a calendar queue
 // once it is large.
 //
-// Keys are ordered only by (time, sequence number), so the choice of data structure never changes a
+// Events are ordered only by (time, sequence number), so both data structures give exactly the same
 // run.
 #pragma once
 
@@ -20,14 +20,14 @@
 
 namespace electionlab {
 
-/// A small sorted array of keys, earliest first. Insertion scans from the back, where most new keys
-/// belong.
+/// A small sorted array of the event queue's keys, earliest first. Insertion scans from the back,
+/// because most new events are later than the queued ones.
 class SortedKeys {
  public:
     SortedKeys() = default;
     SortedKeys(const SortedKeys& other) { *this = other; }
-    // The copy keeps the keys at the same offsets in the storage, because `close` marks an array as
-    // unused by moving both offsets to the end.
+    // Copy the keys to the same offsets as in `other`. The offsets must be kept, because `close`
+    // marks an array as unused by moving `begin_` and `end_` to the end of the storage.
     SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
@@ -39,10 +39,11 @@ class SortedKeys {
     [[nodiscard]] std::span<const QueueKey> keys() const { return {begin_, end_}; }
     void clear() { begin_ = end_ = keys_; }
 
-    /// Whether the keys reach the end of the storage, so that `push` needs a `move_down` first.
+    /// Whether the keys reach the end of the storage. If so, call `move_down` before the next
+    /// `push`.
     [[nodiscard]] bool is_at_end() const { return end_ == limit_; }
-    /// Takes the array out of use after its keys have moved to a calendar queue. From then on it
-    /// appears both empty and full, so that `EventQueue` sends every pop and push to the calendar.
+    /// Takes the array out of use after its keys have moved to a calendar queue. The array then
+    /// appears both empty and full, so `EventQueue` sends every pop and push to the calendar queue.
     void close() { begin_ = end_ = limit_; }
     void move_down() {
         end_ = std::copy(begin_, end_, keys_);
@@ -56,7 +57,8 @@ class SortedKeys {
         *at = key;
     }
     void pop() { ++begin_; }
-    /// Removes the key of the event in `slot`. Returns whether there was one.
+    /// Removes the key of the event that is stored at index `slot`. Returns whether the key was
+    /// found.
     EL_COLD bool remove(std::uint32_t slot) {
         const auto is_it = [&](const QueueKey& key) { return key.slot() == slot; };
         QueueKey* const end = std::exchange(end_, std::remove_if(begin_, end_, is_it));
@@ -87,7 +89,8 @@ class EventQueue {
     EventQueue& operator=(EventQueue&&) = default;
     ~EventQueue() = default;
 
-    // The sorted array is tested first, so that small clusters never pay for the calendar queue.
+    // The sorted array is tested first, so that small clusters do not spend time on checking the
+    // calendar queue.
     [[nodiscard]] bool empty() const {
         return sorted_.empty() && (!calendar_ || calendar_->empty());
     }
@@ -128,7 +131,8 @@ class EventQueue {
     }
     EL_HOT void pop() { sorted_.empty() ? calendar_->pop() : sorted_.pop(); }
 
-    /// Removes the key of the event in `slot`. This takes linear time, so only actions use it.
+    /// Removes the key of the event that is stored at index `slot`. This takes linear time, so it
+    /// is used only for actions such as dropping a message.
     EL_COLD bool remove(std::uint32_t slot) {
         return calendar_ ? calendar_->remove(slot) : sorted_.remove(slot);
     }

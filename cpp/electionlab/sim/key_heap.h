@@ -14,7 +14,7 @@
 namespace electionlab {
 
 /// A key of the event queue. It holds the event's time, a sequence number that breaks ties, and the
-/// slot that stores the event.
+/// index (`slot`) at which the event itself is stored.
 struct QueueKey {
     static constexpr int slot_bits = 24;
 
@@ -57,7 +57,8 @@ class KeyHeap {
         }
     }
 
-    /// Removes the key of the event in `slot`, in linear time. Returns whether there was one.
+    /// Removes the key of the event that is stored at index `slot`, in linear time. Returns whether
+    /// the key was found.
     EL_COLD bool remove(std::uint32_t slot) {
         for (std::size_t i = 0; i < size_; ++i) {
             if (heap_[i].slot() == slot) {

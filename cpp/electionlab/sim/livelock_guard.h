@@ -14,8 +14,8 @@ class LivelockGuard {
     explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
     /// Adds `events` to the number of events since time last advanced. Throws `std::runtime_error`
-    /// once that number reaches 100,000 or 20 n² for n nodes, whichever is larger. This limit is
-    /// more than an exchange between all pairs of nodes needs.
+    /// once that number reaches max(100,000, 20 n²), where n is the number of nodes. The limit is
+    /// high enough for all pairs of nodes to exchange messages within one instant.
     void count(Instant now, std::int64_t events);
 
  private:

@@ -68,8 +68,8 @@ NodeId Monitor::leader(std::span<const View> views) const {
     return best;
 }
 
-// Chooses one of several nodes that act as leader. Returns the leader that a majority follows, or
-// else the leader with the highest epoch.
+// Chooses one of several nodes that act as leader. If a majority follows one of them, that node is
+// chosen. Otherwise the leader with the highest epoch is chosen.
 NodeId Monitor::pick_among_leaders(std::span<const View> views) const {
     NodeId named = leader(views);
     for (const NodeId i : acting_) {
@@ -108,7 +108,8 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
         named = pick_among_leaders(views);
     }
     majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    // This assumes that no link is cut. Otherwise the simulation corrects it through `on_links`.
+    // Assume here that no link is cut. If links may be cut, the simulation corrects `connected_`
+    // afterwards by calling `on_links`.
     connected_ = !acting_.empty() && has_quorum(live_, members_);
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
@@ -136,8 +137,8 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
     }
 }
 
-// Called when a node's role changes, or when a node that is not a follower changes its leader or
-// epoch.
+// Updates the measures after a node's role has changed. It is also called when a node keeps a role
+// other than follower but changes its leader or epoch.
 void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step, std::span<const View> views) {
     live_ += live(after) ? 1 : 0;
@@ -227,8 +228,8 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
     }
 }
 
-// Records that an epoch has a leader. If the epoch was already counted as a split vote, that count
-// is taken back.
+// Records that an epoch has a leader. If the epoch was already counted as a split vote,
+// `split_votes` is decremented again.
 void Monitor::note_win(Epoch epoch) {
     EpochRecord* const record = epoch > 0 ? record_of(epoch) : nullptr;
     if (record == nullptr || record->won) {
@@ -241,8 +242,8 @@ void Monitor::note_win(Epoch epoch) {
     }
 }
 
-// Finds or creates the record of an epoch. Returns null if the epoch is so old that its record was
-// discarded.
+// Returns the `EpochRecord` of an epoch, and creates it if necessary. Returns null if the epoch is
+// so old that its record was discarded.
 Monitor::EpochRecord* Monitor::find_record(Epoch epoch) {
     auto place = epochs_.end();
     if (!epochs_.empty() && epochs_.back().epoch > epoch) {
@@ -275,7 +276,7 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
             last_leader_ != no_node && node != last_leader_ && !gave_up_ ? 1 : 0;
         set_leader(node, after.epoch);
     } else if (!acts(last_leader_) && after.epoch >= last_leaders_epoch_) {
-        // The node has resumed from a pause, and no other node has replaced it.
+        // This leader has resumed from a pause, and no other node has replaced it in the meantime.
         set_leader(node, after.epoch);
     }
     fault_since_change_ = false;
@@ -288,9 +289,8 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
     }
 }
 
-// Records `node` as the current leader, and counts a leader change if it differs from the previous
-// leader. A deposed leader that resumes from a pause is not recorded here, unless its successor
-// then steps down.
+// Records `node` as the current leader. If the previous leader was a different node, this counts as
+// a leader change.
 void Monitor::set_leader(NodeId node, Epoch epoch) {
     if (last_leader_ != no_node && node != last_leader_) {
         ++measures_.leader_changes;
@@ -301,9 +301,10 @@ void Monitor::set_leader(NodeId node, Epoch epoch) {
     gave_up_ = false;
 }
 
-// Called when the most recent leader stops acting as leader. Records whether it gave up by itself
-// or was forced out. It was forced out if it saw a newer epoch or, in a protocol without epochs, if
-// another node is a candidate. A crash counts as giving up, but a pause does not.
+// Called when the most recent leader stops acting as leader. Sets `gave_up_` if the leader crashed
+// or stepped down by itself. A pause does not set it, and neither does being forced out. A leader
+// counts as forced out if it saw a newer epoch. In a protocol without epochs, it counts as forced
+// out if another node is a candidate.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
     const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);

@@ -1,5 +1,5 @@
-// The monitor computes a run's measures and checks election safety, in the same way for every
-// protocol.
+// The monitor measures a run, for example its time without a leader, and checks election safety. It
+// works in the same way for every protocol.
 //
 // The monitor sees only the changes of each node's view (role, leader and epoch) and the times of
 // faults. It never sees a protocol's internal state.
@@ -26,15 +26,16 @@
 
 namespace electionlab {
 
-/// One loss of an acting leader, and how long each stage of the recovery took.
+/// The record of one failover. It says when the leader was lost and when each stage of the recovery
+/// was reached.
 ///
 /// A time is `Instant::never()` if the recovery has not reached that stage.
 struct Failover {
     Instant lost;             ///< when the last acting leader crashed, was paused or stepped down
     NodeId leader = no_node;  ///< the leader that was lost
     bool by_fault = false;    ///< whether the leader was lost by a crash or a pause
-    /// When the loss was detected, which is when a live node first became a candidate or a leader.
-    /// It equals `lost` if there already was a candidate.
+    /// When the leader's loss was detected, which is when a live node first became a candidate or a
+    /// leader. If a node was already a candidate, this time equals `lost`.
     Instant detected = Instant::never();
     Instant elected = Instant::never();  ///< when a node acted as leader again
     /// When a majority of all members followed the new leader.
@@ -43,7 +44,8 @@ struct Failover {
     NodeId successor = no_node;
 };
 
-/// A violated invariant or property. It is reported as a result of the run, and is not an error.
+/// The record of a violated invariant or property. A violation is reported as a result of the run,
+/// and no exception is thrown for it.
 struct Violation {
     std::int64_t step = 0;
     Instant at;
@@ -53,37 +55,40 @@ struct Violation {
     Epoch epoch = 0;
 };
 
-/// A leader that is blocked for at least this long, by a disk write or by processing a message,
-/// counts as paused.
+/// A leader counts as paused if a disk write or the processing of a message blocks it for at least
+/// this long.
 inline constexpr Duration stall_threshold = ms(100);
 
-/// Totals over a run. A node "acts as leader" if it is up, has the leader role, and is neither
-/// paused nor blocked for `stall_threshold` or longer.
+/// The times and counts that the monitor measures over a whole run. A node "acts as leader" if it
+/// is up, has the leader role, and is not paused. A node that is blocked for `stall_threshold` or
+/// longer counts as paused.
 struct Measures {
     Instant first_leader = Instant::never();  ///< when a node first acted as leader
     Instant first_agreement = Instant::never();
     Duration no_leader{};  ///< time without an acting leader
-    /// The total time without a leader that a majority of all members follows.
+    /// The total time during which no leader is followed by a majority of all members.
     Duration no_majority_leader{};
-    Duration no_agreed_leader{};  ///< time without a single leader that all live members follow
-    /// The total time without a leader that has working links to and from a majority.
+    /// The total time during which the live members do not all follow the same single leader.
+    Duration no_agreed_leader{};
+    /// The total time during which no leader can exchange messages with a majority.
     Duration no_connected_leader{};
     Duration split_brain{};           ///< time with two or more acting leaders
     std::int64_t leaderships = 0;     ///< how often a node began to act as leader
     std::int64_t leader_changes = 0;  ///< how often leadership moved to a different node
-    /// The number of leader changes for which no fault had occurred since the previous change.
+    /// The number of leader changes that happened although no fault had occurred since the previous
+    /// leader change.
     std::int64_t unexplained_changes = 0;
     /// How often a leader was replaced although it had neither crashed nor stepped down by itself.
     std::int64_t false_elections = 0;
     /// How often a node became a candidate, or ran for election again in a new epoch.
     std::int64_t candidacies = 0;
-    std::int64_t epochs_with_candidates = 0;  ///< epochs that had a candidate
-    std::int64_t epochs_won = 0;              ///< epochs that had a candidate and a leader
-    /// The number of failed elections. These are epochs that had a candidate but no leader, and
-    /// were followed by a candidacy in a later epoch.
+    std::int64_t epochs_with_candidates = 0;  ///< the number of epochs that had a candidate
+    std::int64_t epochs_won = 0;  ///< the number of epochs that had both a candidate and a leader
+    /// The number of failed elections. An epoch counts as failed if it had a candidate but no
+    /// leader, and some node then ran for election in a later epoch.
     std::int64_t split_votes = 0;
-    /// The number of leader crashes and pauses after which all live members again followed one
-    /// leader.
+    /// The number of leader crashes and pauses from which the cluster recovered. The cluster has
+    /// recovered once all live members follow one leader again.
     std::int64_t failures_survived = 0;
 };
 
@@ -96,8 +101,8 @@ class Monitor {
 
     void reset(NodeId members, Checks checks);
 
-    /// Called when a member's view changes. `views` holds the views of all members, after the
-    /// change.
+    /// Called when a member's view (its role, leader and epoch) changes. `views` holds the views of
+    /// all members after the change.
     EL_HOT void on_view(NodeId node, const View& before, const View& after, Instant now,
                         std::int64_t step, std::span<const View> views) {
         advance(now);
@@ -112,17 +117,19 @@ class Monitor {
             update_agreement(views, now);
         }
     }
-    /// Called when a member crashes or is paused before its start. The other members can then count
-    /// as agreed on a leader although this member has never started.
+    /// Called when a member crashes or is paused before it has started. From then on, `agreed()` no
+    /// longer waits for this member to start.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Records whether an acting leader has two-way links to a majority of live members, counting
-    /// itself. Call it after every link change, and after every view change while links may be cut.
+    /// Records whether an acting leader has two-way links to a majority of the members. Only live
+    /// members count, and the leader counts itself. Call this function after every change of a
+    /// link. While links may be cut, also call it whenever a node's role, leader or epoch changes.
     void on_links(bool connected, Instant now) {
         advance(now);
         connected_ = connected;
     }
-    /// Called when the cluster membership that the leader uses has changed. From now on, agreement
-    /// needs only the nodes in `members`, and only its voters count towards a majority.
+    /// Called when the leader's cluster membership has changed. From now on, only the nodes in
+    /// `members` must follow the leader for `agreed()` to be true. Only the voters among those
+    /// nodes count towards a majority.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
     /// The cluster membership that the leader uses. It is empty if the protocol has no membership
     /// changes.
@@ -132,7 +139,7 @@ class Monitor {
         fault_since_change_ = true;
         last_fault_ = now;
     }
-    /// Updates the durations in the measures up to the time `now`.
+    /// Adds the time that has passed up to `now` to the measured durations, such as `no_leader`.
     EL_HOT void advance(Instant now) {
         if (now != counted_to_) {
             add_time(now);
@@ -152,8 +159,9 @@ class Monitor {
     [[nodiscard]] bool agreed() const { return agreed_; }
     /// Explains why the members do not all follow one leader, although a node acts as leader.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
-    /// The time from the last fault (or from the start) until all live members followed one leader.
-    /// Returns nullopt if they do not currently follow one leader.
+    /// Returns the time from the last fault until all live members followed one leader. If there
+    /// was no fault, the time counts from the start of the run. Returns nullopt if the live members
+    /// do not currently follow one leader.
     [[nodiscard]] std::optional<Duration> recovery() const {
         return agreed_ ? std::optional(std::max(Duration{}, agreed_since_ - last_fault_))
                        : std::nullopt;
@@ -161,8 +169,8 @@ class Monitor {
     /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
     [[nodiscard]] NodeId leader(std::span<const View> views) const;
 
-    /// The monitor keeps records of at most this many epochs, and discards the oldest. A candidacy
-    /// in a discarded epoch is left out of the per-epoch counts.
+    /// The monitor remembers at most this many epochs, and discards the oldest ones. If a node runs
+    /// for election in a discarded epoch, the per-epoch counts such as `split_votes` ignore it.
     static constexpr std::size_t max_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
 
@@ -176,7 +184,8 @@ class Monitor {
     /// The monitor's counters for one member.
     struct MemberInfo {
         NodeId followers = 0;  ///< the number of live nodes that consider this member the leader
-        /// Whether the member has started, or has crashed or been paused before its start.
+        /// False while the member is still waiting to start. It becomes true when the member
+        /// starts, and also if the member crashes or is paused before its start.
         bool has_begun = false;
     };
 
@@ -221,7 +230,7 @@ class Monitor {
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;
     CopiedList<MemberInfo> member_info_;  // indexed by node id
-    CopiedList<NodeId> acting_;           // the acting leaders, in ascending order
+    CopiedList<NodeId> acting_;           // the ids of the acting leaders, in ascending order
     NodeId candidates_ = 0;               // the number of members that are candidates
     NodeId live_ = 0;
     NodeId begun_ = 0;  // the number of members with `has_begun` set
@@ -231,7 +240,7 @@ class Monitor {
     bool gave_up_ = false;
     CopiedList<EpochRecord> epochs_;  // sorted by epoch
     Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
-    // The newest epoch whose record has been discarded. All older records are gone too.
+    // The newest epoch that has been discarded from `epochs_`. All older epochs are discarded too.
     Epoch forgotten_ = 0;
     // The number of leader crashes and pauses since all live members last followed one leader.
     std::int64_t failures_open_ = 0;

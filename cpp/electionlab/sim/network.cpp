@@ -24,8 +24,9 @@ std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
     const Duration longest = std::max(seconds(120), retransmission_timeout);
     Duration waited{};
     Duration timeout = retransmission_timeout;
-    // The probability that all attempts so far are lost. Comparing one random number with this
-    // shrinking probability decides how many attempts are lost.
+    // `all_lost` is the probability that every transmission so far is lost. It shrinks with each
+    // retry. The loop compares the same random number with it each time, so one random number
+    // decides how many transmissions are lost.
     double all_lost = loss;
     for (int resent = 0; chance(word, all_lost); ++resent) {
         if (resent == retries) {
@@ -180,8 +181,9 @@ Value Network::to_value() const {
         Value::Dict link = *own.get_if<Value::Dict>();
         if (exception.link.retransmission_timeout.ns == 0 &&
             everywhere_.retransmission_timeout.ns > 0) {
-            // Write the 0 explicitly, because otherwise this link would inherit the default link's
-            // timeout when it is parsed again.
+            // This link has no retransmission timeout, but the default link has one. Write the 0
+            // explicitly, because otherwise the link would inherit the default timeout when it is
+            // parsed again.
             link.emplace_back("retransmission_timeout_ms", 0.0);
         }
         links.push_back(

@@ -18,18 +18,21 @@ namespace electionlab {
 
 struct ActionScope;
 
-/// One direction of a link. Probabilities are per message, from 0 to 1.
+/// The settings for one direction of a network link. Each probability is from 0 to 1 and applies to
+/// each message.
 struct Link {
     Distribution delay = Distribution::uniform(ms(5), ms(10));  ///< the one-way delay
     double loss = 0;
     /// The probability that a message is duplicated. The copy gets its own random delay.
     double duplicate = 0;
-    double reorder = 0;  ///< the probability that `reorder_delay` is added to the delay
+    /// The probability that a message is delayed by an extra `reorder_delay`, so that later
+    /// messages can overtake it.
+    double reorder = 0;
     Distribution reorder_delay = Distribution::constant(ms(20));
     bool fifo = false;  ///< if true, messages arrive in the order in which they were sent
-    /// The time after which a lost message is resent, or 0 if it is never resent. With a timeout,
-    /// the link behaves like TCP. It doubles the timeout after each further loss, and delivers
-    /// messages in order.
+    /// The time after which a lost message is resent, or 0 if lost messages are never resent. With
+    /// a nonzero timeout, the link behaves like TCP. The link then doubles the timeout after each
+    /// further loss, and delivers messages in order.
     Duration retransmission_timeout{};
 
     [[nodiscard]] bool keeps_order() const { return fifo || retransmission_timeout.ns > 0; }
@@ -60,8 +63,8 @@ class Network {
     Network() = default;
     Network(Link everywhere, std::vector<LinkOverride> exceptions);
 
-    /// Whether all links are the same and only delay messages, with no loss, duplication,
-    /// reordering, FIFO order or cuts.
+    /// Whether all links have the same settings and do nothing but delay messages. It is false if
+    /// any link is cut, enforces FIFO order, or can lose, duplicate or reorder messages.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
     /// A quick, conservative test of whether some link blocks all messages. It may return true
     /// although no link does.
@@ -72,8 +75,8 @@ class Network {
         return exceptions_.empty() ? everywhere_ : find(from, to);
     }
     [[nodiscard]] const Link& everywhere() const { return everywhere_; }
-    /// Applies the settings in `change` to every link, as `Link::from_value` parses them. Returns
-    /// whether any link changed.
+    /// Applies the settings in `change` to every link. `change` has the format that
+    /// `Link::from_value` reads. Returns whether any link changed.
     bool change_all(const Value& change);
     void set(NodeId from, NodeId to, const Link& link);
     [[nodiscard]] const std::vector<LinkOverride>& exceptions() const { return exceptions_; }
@@ -83,7 +86,7 @@ class Network {
     }
     /// Cuts or restores one direction of a link. Returns whether its state changed.
     bool set_cut(NodeId from, NodeId to, bool cut, NodeId actors);
-    /// Restores every cut link, and returns how many there were.
+    /// Restores every cut link, and returns the number of links that were cut.
     std::size_t heal();
     [[nodiscard]] std::size_t cuts() const { return cuts_; }
 
@@ -91,7 +94,8 @@ class Network {
     [[nodiscard]] std::uint64_t hash() const;
 
     [[nodiscard]] Value to_value() const;
-    /// Parses a network. Each override under "links" names single nodes or groups of nodes.
+    /// Parses a network. The key "links" lists settings for particular links. Each of its entries
+    /// names its senders and receivers as a single node or as a list of nodes.
     static Network from_value(const Value& value, const ActionScope& scope);
 
  private:
@@ -130,7 +134,8 @@ class PerLink {
                                       : sparse_[std::uint64_t{from} << 32 | to];
     }
 
-    /// Returns a hash of `of(value)` for all links. Links for which `of(value)` is 0 are ignored.
+    /// Returns a hash of the values of all links. The function `of` converts each value to a
+    /// number, and links whose number is 0 are ignored.
     template <class Of>
     [[nodiscard]] std::uint64_t hash(Of&& of) const {
         // The links' hashes are added up, so that the result does not depend on the order of

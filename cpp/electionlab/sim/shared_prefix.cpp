@@ -12,8 +12,8 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     simulation.reset(simulation.config_->seed, simulation.config_->trial);
     std::vector<RandomTimer> timers;
     for (int events = 0; events < max_events && snapshots_.size() < max_snapshots; ++events) {
-        // The first events are the starts of the nodes. They are the same in every trial, because
-        // they precede all other events at time 0.
+        // The first events start the nodes. These events are the same in every trial, because they
+        // run at time 0 before any other event.
         const bool starts = events < static_cast<int>(simulation.actors_);
         const Instant next = simulation.next_time();
         if (next > until || (!starts && next >= first_random_event(simulation, timers))) {
@@ -36,7 +36,8 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     }
 }
 
-// Whether timeouts and message delays are the only random quantities in this configuration.
+// Returns whether trials with this configuration can share their beginning. They can if timeouts
+// and message delays are their only random quantities.
 bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
@@ -52,9 +53,9 @@ bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
            simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 
-// Updates `timers`, the list of armed timers with a random timeout, with the timers that the last
-// event set or cancelled. Returns false if a timer uses a policy other than `redrawn`, because the
-// shared prefix supports only that policy.
+// `timers` lists the armed timers that have a random timeout. This function updates the list for
+// the timers that the last event set or cancelled. Returns false if a timer has a policy other than
+// `TimeoutPolicy::redrawn`, because `SharedPrefix` supports only that policy.
 bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
     for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
         const NodeId node = simulation.last_.node;
@@ -94,9 +95,10 @@ Instant SharedPrefix::first_random_event(const Simulation& simulation,
     return first;
 }
 
-// Lists the messages in flight whose delays each trial must draw again. The list is empty if delays
-// are constant. With random delays no message has arrived yet, so a message's position among its
-// sender's messages gives the index of its random draw.
+// Lists the messages in flight that need a new random delay in each trial. The list is empty if
+// delays are constant. If delays are random, the shared prefix ends before any message arrives. All
+// sent messages are then still in the queue, so counting each sender's messages gives the index of
+// each message's random number.
 std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
     const Simulation& simulation) {
     std::vector<RandomMessage> messages;

@@ -1,4 +1,4 @@
-// Speeds up trials by simulating their common beginning only once.
+// Speeds up a series of simulated runs (trials) by simulating their common beginning only once.
 //
 // Until the first event whose time is random, all trials run the same events. They differ only in
 // when their pending timers will expire and their messages will arrive. Each trial therefore copies
@@ -18,12 +18,12 @@ namespace electionlab {
 
 class SharedPrefix {
  public:
-    /// Uses `simulation` to run the events that all trials have in common, up to the time `until`
-    /// at most, and saves snapshots along the way.
+    /// Runs the events that all trials have in common on `simulation`, and saves snapshots along
+    /// the way. No event later than `until` is run.
     SharedPrefix(Simulation& simulation, Instant until);
 
-    /// Starts a trial in `simulation` from the latest snapshot that is not after `until`. If there
-    /// is no such snapshot, the trial starts at time 0.
+    /// Starts a trial in `simulation` from the latest snapshot that was taken at or before the time
+    /// `until`. If there is no such snapshot, the trial starts at time 0.
     void start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
                Instant until) const;
 
@@ -42,8 +42,8 @@ class SharedPrefix {
         std::uint64_t order;
         std::uint64_t draw;
     };
-    /// A copy of the simulation after all events of one instant. It lists the timers and messages
-    /// whose random times each trial must draw again.
+    /// A copy of the simulation, taken after all events of one instant have run. `timers` and
+    /// `messages` list the pending events that need a new random time in each trial.
     struct Snapshot {
         Simulation simulation;
         std::vector<RandomTimer> timers;

@@ -31,14 +31,16 @@ const Event& Simulation::apply(const Action& asked) {
             const NodeId node = action.target == Target::node
                                     ? action.node
                                     : resolve(action.target, action.kind, no_node, nullptr);
-            // Take back the random draw, so that `execute` picks the same node again.
+            // `resolve` may have drawn a random node. Rewind the random stream, so that `execute`
+            // draws the same node again.
             target_draws_ = draws;
             if (node != no_node) {
                 (void)changed_options(node, action);
             }
         }
     } catch (...) {
-        // Take back any random draws, because a rejected action must not change the run.
+        // Rewind the random stream that picks target nodes, because a rejected action must not
+        // change the run.
         target_draws_ = draws;
         throw;
     }
@@ -126,8 +128,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
             if (const Target target = target_of(node); target != Target::node) {
                 node = resolve(target, action.kind, trigger, word != nullptr ? &drawn : nullptr);
                 drawn = mix64(drawn);
-                // In a partition such as [["leader"], [1, 2, 3]], the chosen node is also listed in
-                // another group, so remove it from there.
+                // In a partition such as [["leader"], [1, 2, 3]], the leader may also be listed by
+                // its id in another group. Remove the node from the other groups.
                 for (auto& other : action.groups) {
                     if (action.kind == ActionKind::partition && &other != &group) {
                         std::erase(other, node);
@@ -135,8 +137,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
                 }
             }
         }
-        // Remove the targets that matched no node. An action on a message keeps them as `no_node`,
-        // because for such an action an empty group would match every node.
+        // Remove the symbolic nodes that matched no real node. An action on a message keeps them as
+        // `no_node`, because such an action treats an empty group as "any node".
         if (!action.has_message()) {
             std::erase(group, no_node);
         }
@@ -154,8 +156,9 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
     return action;
 }
 
-// Executes an action, and returns whether it had an effect. A random target is chosen with the
-// random number `word` if one is given, and otherwise with the run's own random stream.
+// Executes an action, and returns whether it had an effect. If the action targets a random node,
+// the random number `*word` picks that node. If `word` is null, the run's own random stream is
+// used.
 bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_t* word) {
     const std::optional<Action> resolved =
         asked.is_unresolved() ? std::optional(resolve_action(asked, trigger, word)) : std::nullopt;
@@ -163,7 +166,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     const auto kind = static_cast<std::size_t>(action.kind);
     environment_changed_ |= action.kind != ActionKind::crash && action.kind != ActionKind::restart;
     ++counts_.asked[kind];
-    // An action may change any node, so the next check of the properties must examine all nodes.
+    // An action may change any node, so the next check of the cluster-wide properties must examine
+    // all nodes.
     properties_hold_ = false;
     const NodeId node = action.target == Target::node
                             ? action.node
@@ -266,8 +270,9 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
         update_connectivity();
     }
-    // Tell the monitor about the fault. `restart` and `resume` have told it already, because they
-    // can change the leader immediately and the monitor must know of the fault first.
+    // Tell the monitor about the fault. `restart` and `resume` are excluded, because those
+    // functions call the monitor themselves. They can change the leader immediately, and the
+    // monitor must learn of the fault before that change.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
         action.kind != ActionKind::resume) {
         monitor_.on_fault(now_);
@@ -337,8 +342,8 @@ bool Simulation::fire(NodeId node, std::uint32_t timer, NodeId about) {
     return true;
 }
 
-// Passes a command to a node. A node that is down or paused ignores it, and a busy node handles it
-// once it is free.
+// Passes a client's command to a node. A node that is down or paused ignores the command. A busy
+// node handles the command as soon as the node is free.
 bool Simulation::command(NodeId node, const Action& action) {
     const Slot& slot = slots_[node - 1];
     if (!has_.commands || !slot.up || slot.paused) {
@@ -362,7 +367,8 @@ bool Simulation::command(NodeId node, const Action& action) {
         when_free.target = Target::node;
         when_free.node = node;
         schedule(turn, std::make_shared<const Action>(std::move(when_free)));
-        // Take back the count of this command, because it is counted again when it finally runs.
+        // The command is counted again when it finally runs, so undo the count that `execute` has
+        // just made.
         --counts_.asked[static_cast<std::size_t>(ActionKind::command)];
         return false;
     }
@@ -374,7 +380,8 @@ void Simulation::run_plan(int number) {
     Plan& plan = plans_[static_cast<std::size_t>(number)];
     const auto stream = plan_stream(number);
     Action action = draw_plan_action(plan, number);
-    // Resolve the targets now, so that the later repair applies to the same nodes.
+    // Replace symbolic nodes such as "the leader" with node ids now, so that the later repair of
+    // this fault applies to the same nodes.
     if (action.is_unresolved()) {
         const std::uint64_t word = stream.word(plan.draws++);
         action = resolve_action(std::move(action), no_node, &word);

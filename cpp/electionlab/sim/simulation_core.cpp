@@ -25,7 +25,7 @@ void SimulationCore::copy_run_from(const SimulationCore& other) {
     }
 }
 
-// Resets the run to time 0, with `timers` timer slots.
+// Resets the run to time 0. `timers` is the total number of timers of all nodes.
 void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers) {
     key_ = trial_key(seed, trial);
     now_ = {};
@@ -63,7 +63,7 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
         return c.clock_drift_ppb != c.clock_drift_max_ppb;
     };
     if (std::any_of(node_configs_.begin(), node_configs_.end(), drifts)) {
-        // If a node's drift is given as a range, each trial draws one value from it.
+        // If a node's clock drift is given as a range, draw one value from that range for this run.
         for (NodeId node = 1; node <= actors_; ++node) {
             if (drifts(node_config(node))) {
                 NodeConfig& c = own_config(node);
@@ -137,7 +137,7 @@ void SimulationCore::add_notes(NodeId node, std::span<const Note> notes) {
     }
 }
 
-// Says how the node of an action was chosen, if the user did not give its number.
+// Returns a trace note that says how an action's target node was chosen, for example at random.
 static Note target_note(Target target) {
     switch (target) {
         case Target::leader:
@@ -364,8 +364,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             if (action.drift_ppb) {
                 repair.drift_ppb = configured_drift(node);
             }
-            // Restore the offset that the clock would have had at the time of the repair, if the
-            // fault had not happened.
+            // Set the clock to the offset that it would have had at the time of the repair without
+            // the fault.
             if (action.clock_offset) {
                 const std::int64_t then = (now_ + after).ns;
                 repair.clock_offset =
@@ -421,7 +421,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     }
 }
 
-// Records an action that is skipped. It still gets a trace row, because every step must have one.
+// Records that an action was skipped. The skipped action still gets a trace row, because every step
+// must have one.
 void SimulationCore::skip_action(ActionKind kind, NodeId node, NoteFormat<> why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
@@ -440,9 +441,10 @@ RandomStream SimulationCore::plan_stream(int number) const {
                          Purpose::fault_plan, static_cast<std::uint32_t>(number));
 }
 
-// Returns the next action of a fault plan. If it is a cut or a partition that names no nodes, the
-// nodes are drawn at random. A cut gets two different nodes as its ends. A partition puts two
-// different nodes on opposite sides, and every other node on a random side.
+// Returns the next action of a fault plan, which repeats a fault at random times. If the action is
+// a cut or a partition and names no nodes, two different nodes are drawn at random. A cut uses them
+// as the two ends of the link. A partition puts them on opposite sides, and puts every other member
+// on a random side.
 Action SimulationCore::draw_plan_action(Plan& plan, int number) {
     Action action = *plan.plan.action;
     const auto stream = plan_stream(number);
@@ -602,8 +604,8 @@ Instant SimulationCore::after_local(NodeId node, Duration local) const {
     return since + Duration{std::max(end, span)};
 }
 
-// The configured drift of a node's clock. If the configuration gives a range, this is the value
-// drawn for this trial.
+// Returns the configured drift of a node's clock. If the configuration gives a range, the result is
+// the value that was drawn for this run.
 std::int64_t SimulationCore::configured_drift(NodeId node) const {
     const NodeConfig& c = config_->node(node);
     return c.clock_drift_ppb == c.clock_drift_max_ppb
@@ -612,7 +614,8 @@ std::int64_t SimulationCore::configured_drift(NodeId node) const {
                                  c.clock_drift_ppb, c.clock_drift_max_ppb);
 }
 
-// Draws a timeout on the node's own clock, for any policy other than `redrawn`.
+// Draws a timeout, measured on the node's own clock. It handles every `TimeoutPolicy` except
+// `redrawn`.
 Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                         Instant clock) const {
     switch (spec.policy) {
@@ -620,8 +623,8 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
-            // The node's periodic ticker is not restarted when the timer is armed, so the first
-            // tick comes after less than a full period.
+            // These policies count the ticks of a periodic clock. Arming the timer does not restart
+            // that clock, so the first tick comes after less than a full period.
             const std::int64_t tick = spec.tick.ns;
             const auto phase =
                 uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);

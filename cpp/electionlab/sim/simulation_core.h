@@ -32,7 +32,7 @@
 
 namespace electionlab {
 
-/// A slot index that means "none".
+/// The index that means "no event" wherever the index of a pending event is expected.
 inline constexpr std::uint32_t no_slot = ~std::uint32_t{0};
 
 /// The part of a simulation's state that changes in every run.
@@ -44,18 +44,20 @@ class RunState {
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        // If the action is a restart or a resume, this says which of the node's crashes or pauses
-        // it ends, counted from 1. The action is skipped if the node has crashed or been paused
-        // again since.
+        // For a scheduled restart or resume, this is the number of the crash or pause that it ends.
+        // Each node's crashes and pauses are numbered from 1. The action is skipped if a newer
+        // crash or pause has happened by then.
         std::uint32_t episode = 0;
 
-        /// Whether this is a command that waits until the node is free.
+        /// Whether the action is a client's command that was postponed because `node` was busy.
         [[nodiscard]] bool waits_for(NodeId node) const {
             return action && action->waited && action->node == node;
         }
     };
 
-    std::uint64_t key_ = 0;  // the key from which this trial's random streams derive
+    // The value that seeds all random streams of this run. It is derived from the seed and the
+    // trial number.
+    std::uint64_t key_ = 0;
     Instant now_;
     std::int64_t step_ = 0;
     std::int64_t completed_step_ = 0;
@@ -65,17 +67,18 @@ class RunState {
     CopiedList<View> views_;
     TimerTable timers_;
     EventQueue queue_;
-    std::uint32_t first_free_ = no_slot;  // the head of the free list of event slots
+    // The index of the first unused entry in the pool of pending events.
+    std::uint32_t first_free_ = no_slot;
     // The scheduled actions, sorted by time with the latest first.
     CopiedList<Scheduled> scheduled_;
-    // One bit for each property that is currently violated. It keeps a lasting violation from being
-    // reported at every event.
+    // One bit for each of the protocol's properties, set while the property is violated. The bits
+    // ensure that a lasting violation is reported once instead of at every event.
     std::uint64_t broken_ = 0;
 
     Monitor monitor_;
     Event last_;
-    // Whether the stop condition must be tested again, because a node's role, leader or epoch has
-    // changed while there was a leader.
+    // Set when a node's role, leader or epoch changes while the cluster has a leader. It tells the
+    // event loop to test its stop condition again.
     bool view_changed_ = false;
 };
 
@@ -91,25 +94,28 @@ class Counters {
  protected:
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
-    // The number of messages that nodes sent and received while they led. A node's message count is
-    // subtracted when it becomes leader and added when it stops leading. `leader_traffic` adds the
-    // counts of the current leaders to complete the sum.
+    // A running total of the messages that nodes sent and received while they were leader. When a
+    // node becomes leader, its message count so far is subtracted. When it stops leading, its new
+    // count is added. The total is therefore incomplete while a node leads, and `leader_traffic`
+    // completes it.
     std::int64_t led_traffic_ = 0;
     std::int64_t drops_[drop_reasons] = {};
 };
 
-/// The part of a simulation's state that changes only through actions, or when events must be
-/// queued at a node.
+/// The part of a simulation's state that rarely changes, such as links and node settings. It
+/// changes only when an action is applied or when an event is queued at a paused or busy node.
 class Environment {
  protected:
-    // The FIFO queue of events at a paused or busy node, as a linked list of event slots.
+    // The FIFO queue of the events that wait at a paused or busy node. It is a linked list, and
+    // `first` and `last` are indices into the pool of pending events.
     struct Inbox {
         std::uint32_t first = no_slot;
         std::uint32_t last = no_slot;
-        // The slot of the event at which the node continues with this inbox, or `no_slot` if none
-        // is scheduled.
+        // The index of the wakeup event that makes the node process this inbox, or `no_slot` if no
+        // wakeup is scheduled.
         std::uint32_t wakeup = no_slot;
-        bool in_progress = false;  // whether the node is processing the first message
+        // Whether the node is currently processing the first message of this inbox.
+        bool in_progress = false;
         // The processing time that the first message still needed when the node was paused.
         Duration left{};
     };
@@ -130,12 +136,13 @@ class Environment {
     std::vector<Instant> clock_since_;  // when each node's clock rate last changed
     std::vector<Inbox> inboxes_;
     Network network_;
-    // The outgoing messages of paused nodes, which are sent in this order when the node resumes.
+    // The outgoing messages that paused nodes are holding back. When a node resumes, it sends its
+    // messages in the order of this list.
     std::vector<QueueKey> held_messages_;
     std::vector<Trigger> triggers_;
     std::vector<Plan> plans_;
     PerLink<Instant> last_arrival_;  // the latest arrival time on each FIFO link
-    PerLink<Instant> cut_since_;     // when each cut link was cut
+    PerLink<Instant> cut_since_;     // for each cut link, the time of the cut
     // The highest message number that has arrived on each link, used to detect reordering.
     PerLink<std::int64_t> last_number_;
     bool tracks_overtaking_ = false;
@@ -168,10 +175,12 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
-    /// The most recent event. Its fields are complete only after `step` or `apply`, or inside a
-    /// stop condition of `run`, because the event loop's fast path does not fill them in.
+    /// Returns the most recent event. The event loop's fast path does not fill in all its fields.
+    /// The fields are therefore complete only after `step` or `apply`, or inside a stop condition
+    /// of `run`.
     [[nodiscard]] const Event& last_event() const { return last_; }
-    /// Updates the durations in the measures up to the current time.
+    /// Brings the monitor's measured durations, such as the time without a leader, up to the
+    /// current time.
     void settle() { monitor_.advance(now_); }
 
     [[nodiscard]] std::int64_t messages_sent() const { return next_message_ - 1; }
@@ -186,8 +195,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
 
     // A wakeup is the event at which a node takes the next entry from its inbox.
     enum class PendingKind : std::uint8_t { start, message, timer, wakeup };
-    // A pointer to the trace that is left out when the simulation is copied, because a copy must
-    // never write into the original's trace.
+    // A pointer to the trace that is being written. Copying a `Recorder` does not copy the pointer,
+    // because a copied simulation must never write into the original's trace.
     struct Recorder {
         Trace* pointer = nullptr;
         Recorder() = default;
@@ -219,13 +228,16 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     SimulationCore& operator=(const SimulationCore&);
     ~SimulationCore();
 
-    /// Copies the state of `other`, which must have the same configuration and an unchanged
-    /// `Environment`. The counters are not copied, because trials do not report them.
+    /// Copies the `RunState` of `other`. If this simulation has changed its `Environment`, that is
+    /// copied too. `other` must have the same configuration, and its `Environment` must be
+    /// unchanged since time 0. The `Counters` are not copied, because the trials of a sweep do not
+    /// report them.
     void copy_run_from(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
     // --- events and their trace rows ---
-    // Starts a new step. The fast path skips the details of the event, because nothing reads them.
+    // Starts a new step and describes it in `last_`. On the event loop's fast path only the node is
+    // stored, because nothing reads the other fields there.
     EL_HOT void begin_event(RowKind kind, NodeId node, bool fast_path = false) {
         ++step_;
         last_.node = node;
@@ -250,8 +262,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] TraceRow row_of(RowKind kind, NodeId node, NodeId peer) const;
     void add_row(RowKind kind, NodeId node, NodeId peer = no_node);
     EL_COLD void add_view_rows(NodeId node, const View& before, std::size_t known);
-    // Adds the trace row of an event that a node has handled. For a message, `body` is the offset
-    // of its fields in the trace, and `sent_ns` is when it was sent.
+    // Adds the trace row of an event that a node has handled. If the event is a message, `body` is
+    // the offset of the message's fields in the trace, and `sent_ns` is its sending time.
     void add_input_row(std::int64_t body, std::int64_t sent_ns);
     void add_notes(NodeId node, std::span<const Note> notes);
     void add_action_row(const Action& action, NodeId node);
@@ -275,8 +287,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
                   int plan = -1, std::uint32_t episode = 0);
-    // Schedules the action that undoes a fault. For a crash or a pause, `episode` is the node's
-    // count of crashes or pauses, so that the repair cannot end a later one.
+    // Schedules the action that undoes a fault, such as the restart after a crash. `episode` is the
+    // number of the node's crash or pause. It keeps the repair from ending a later crash or pause
+    // of the same node.
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
@@ -286,9 +299,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     void match_message_triggers(NodeId node, std::size_t kind);
 
     // --- links ---
-    // Tells the monitor whether a leader has links both ways to a majority of live members.
+    // Tells the monitor whether a leader can exchange messages with a majority of the members.
     void update_connectivity();
-    // Tells the monitor that a member has crashed or was paused before its start.
+    // Tells the monitor that a member crashed or was paused before it had started.
     void note_never_started(NodeId node);
     bool set_cut(NodeId from, NodeId to, bool cut);
     bool cut_links(const Action& action, bool cut);
@@ -313,8 +326,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     }
     [[nodiscard]] Instant after_local(NodeId node, Duration local) const;
     [[nodiscard]] std::int64_t configured_drift(NodeId node) const;
-    // Draws a timeout from the random number `word`, for any policy other than `redrawn`. `clock`
-    // is the current reading of the node's clock.
+    // Draws a timeout using the random number `word`. It handles every `TimeoutPolicy` except
+    // `redrawn`. `clock` is the current reading of the node's clock.
     [[nodiscard]] Duration draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                           Instant clock) const;
 
@@ -323,7 +336,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const NodeConfig& node_config(NodeId node) const {
         return node_configs_[node_configs_.size() == 1 ? 0 : node - 1];
     }
-    // A node's configuration, for modification. The first call gives every node its own copy.
+    // Returns a modifiable reference to a node's configuration. All nodes share one configuration
+    // at first, so the first call gives every node its own copy.
     NodeConfig& own_config(NodeId node);
 
     std::shared_ptr<const SimulationConfig> config_;

@@ -26,7 +26,8 @@ std::string whole_ms(Duration duration) {
     return std::to_string(std::llround(duration.to_ms())) + " ms";
 }
 
-// The value of a duration option in milliseconds, or its upper end if it is a range.
+// Returns the value of a duration option in milliseconds. If the option is a range, it returns the
+// upper end.
 double max_ms(const Value& option) {
     const auto* pair = option.get_if<Value::List>();
     const Value& last = pair != nullptr && !pair->empty() ? pair->back() : option;
@@ -36,7 +37,7 @@ double max_ms(const Value& option) {
 
 }  // namespace
 
-// The form of `why_no_quorum` for protocols with membership changes. Nodes may disagree about the
+// Like `why_no_quorum`, but for protocols with membership changes. Nodes may disagree about the
 // membership, so each possible candidate is tested against its own set of voters.
 std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
     const auto can_vote = [&](NodeId node) {
@@ -61,8 +62,8 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
 
 std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
-        // The cluster's options allow no leader, but a node whose options differ may still be able
-        // to win.
+        // With the cluster-wide protocol options, no node can be elected. But a node that overrides
+        // those options may still be able to win.
         for (const auto& [node, own] : own_options_) {
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
                 return "";
@@ -88,7 +89,8 @@ std::vector<NodeId> Simulation::needed_services() const {
     for (const ActorKind& kind : protocol_->actors(options_.get(), members_)) {
         for (NodeId left = kind.count; left > 0; --left) {
             ++node;
-            // Skip the resource that leaders write to, because an election does not need it.
+            // Skip the service named "resource". Leaders write to that service, but an election
+            // does not need it.
             if (kind.name != "resource") {
                 services.push_back(node);
             }
@@ -212,8 +214,9 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    // This protocol does not elect by majority, so any missing node or cut link might be what
-    // blocks it. `why_no_leader` cannot tell, so report them here as likely causes.
+    // This protocol does not elect by majority, so even one missing node or cut link might block
+    // the election. `why_no_leader` cannot be sure of that, so such faults are reported here as
+    // likely causes.
     if (!description_->about.majority) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +

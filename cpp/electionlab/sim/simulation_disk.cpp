@@ -6,9 +6,9 @@
 
 namespace electionlab {
 
-// Starts the disk write that the handler requested, if any. It also updates the "published" copy of
-// the disk, which is the state that the node's messages may depend on. Returns the time at which
-// the handler's messages may be sent.
+// Starts the disk write that the handler requested, if any. Returns the time at which the handler's
+// messages may be sent. It also updates the "published" copy of the node's disk. That copy is the
+// disk state as other nodes may know it from the node's messages.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
     if (has_.invariants) {
@@ -41,8 +41,8 @@ Instant Simulation::write(NodeId node) {
         row(RowKind::write, node);
         return now_;
     }
-    // If the node's previous write is still waiting behind another write, this write is merged with
-    // it and finishes at the same time (group commit).
+    // Writes are batched (group commit). If the node already has a write that is queued behind the
+    // write in progress, the new write joins the queued one, and both finish together.
     bool joins = false;
     for (std::size_t i = 0; i < writes_.size() && !joins; ++i) {
         joins = writes_[i].node == node && writes_[i].done < slot.disk_ready;
@@ -65,7 +65,7 @@ Instant Simulation::write(NodeId node) {
     return done;
 }
 
-// Whether the node is blocked during the write that its handler has just requested.
+// Returns whether the node must stop handling events until its new disk write has finished.
 bool Simulation::write_blocks(NodeId node) const {
     const WriteRules rules = write_rules(node);
     for (const EffectBuffer::Head& head : effects_->sends()) {

@@ -158,8 +158,9 @@ std::uint64_t Simulation::fingerprint() const {
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
         } else if (p.tags.kind == PendingKind::timer) {
-            // For a queued timeout, the sequence number only tells whether the timer has since been
-            // reset or cancelled. Hash that fact instead of the number.
+            // A queued timeout's sequence number matters only because it shows whether the timer
+            // was reset or cancelled after it expired. Hash that flag (`stale`) instead of the
+            // number.
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);

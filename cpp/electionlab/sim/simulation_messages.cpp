@@ -22,8 +22,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
 
     Instant arrives = leaves + link.delay.draw(stream, draw + 1);
     DropReason lost = DropReason::none;
-    // Drop the message if its link is cut and it leaves now. A message that first waits for a disk
-    // write is checked later, because the link may heal in the meantime.
+    // If the message leaves now and its link is cut, drop it. If the message must first wait for a
+    // disk write, the link is checked later, because the link may be restored in the meantime.
     if (leaves == now_ && network_.is_cut(from, to)) {
         lost = DropReason::cut;
         ++counts_.cut;
@@ -83,9 +83,9 @@ Instant& Simulation::last_arrival(NodeId from, NodeId to) {
     return last_arrival_.at(from, to);
 }
 
-// Returns the latest arrival time of the messages in flight on a link, ignoring those that still
-// wait for a disk write. On a FIFO link, a message that need not wait for the disk must arrive
-// after that time, but it may overtake the waiting messages.
+// Returns the latest arrival time of the messages that have already left on the link from `from` to
+// `to`. Messages that still wait for a disk write are ignored. On a FIFO link, a message that
+// leaves now must not arrive before the returned time, but it may overtake the waiting messages.
 Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
     Instant last;
     queue_.for_each([&](const QueueKey& key) {
@@ -129,7 +129,8 @@ void Simulation::drop_at_arrival(std::uint32_t slot, DropReason reason) {
     free_slot(slot, what);
 }
 
-// Drops a message as part of the current event, without a step of its own.
+// Drops a message during the current event. Unlike `drop_at_arrival`, this does not count as a
+// separate step.
 void Simulation::lose(std::uint32_t slot, DropReason reason) {
     const Pending& what = bodies_[slot];
     ++drops_[static_cast<std::size_t>(reason)];
@@ -139,7 +140,8 @@ void Simulation::lose(std::uint32_t slot, DropReason reason) {
     free_slot(slot);
 }
 
-// Finds the earliest message in flight that matches an action.
+// Finds the message in flight that the action `which` selects. If several messages match, it
+// returns the one that is due first.
 std::optional<QueueKey> Simulation::find_message(const Action& which) const {
     const auto is_end = [&](std::size_t end, NodeId node) {
         return which.groups.size() <= end || which.groups[end].empty() ||
@@ -238,8 +240,8 @@ void Simulation::throw_no_such_message(const Action& which) const {
 bool Simulation::act_on_message(const Action& action) {
     const std::optional<QueueKey> key = find_message(action);
     if (!key || (action.kind == ActionKind::deliver && !has_left(key->slot()))) {
-        // The message is gone or has not been sent yet. This can happen to an action that was
-        // scheduled in advance.
+        // The message is no longer in flight, or has not been sent yet. This can happen if the
+        // action was scheduled in advance.
         return false;
     }
     const std::uint32_t slot = key->slot();
@@ -274,8 +276,8 @@ bool Simulation::act_on_message(const Action& action) {
         queue_.push(QueueKey::make(due + action.duration, next_order(), slot));
         return action.duration.ns > 0;
     }
-    // Dropping or delivering the message counts as a step. Take back the step that the action
-    // began, so that only one step is counted.
+    // Dropping or delivering the message increments the step counter. The action has already
+    // incremented it, so decrement it here to count only one step.
     queue_.remove(slot);
     --step_;
     if (action.kind == ActionKind::drop) {
@@ -286,9 +288,10 @@ bool Simulation::act_on_message(const Action& action) {
     return true;
 }
 
-// Marks the messages that left after a disk write while their link was cut. It is called before
-// links are healed, so that these messages are still lost. Such a message leaves at the very start
-// of the instant in which the write finishes.
+// A message that waits for a disk write may leave while its link is cut. This function marks such
+// messages. It is called before links are restored, so that the marked messages are still lost. A
+// waiting message counts as leaving before any other event of the instant in which its write
+// finishes.
 void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;

@@ -17,8 +17,8 @@ void Simulation::forget_memory(NodeId node) {
     protocol_->memory_type().create(memory);
 }
 
-// Tells the monitor when the leader's cluster membership has changed, because majorities and
-// agreement are measured against that membership.
+// If the leader's cluster membership has changed, this function tells the monitor. The monitor
+// needs the membership to decide whether a majority, or every member, follows the leader.
 void Simulation::follow_configuration() {
     const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
     const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
@@ -29,7 +29,7 @@ void Simulation::follow_configuration() {
     }
 }
 
-// The slot of a node's pending start event, or `no_slot` if it has none.
+// Returns the index in `bodies_` of a node's pending start event, or `no_slot` if there is none.
 std::uint32_t Simulation::find_start(NodeId node) const {
     std::uint32_t start = no_slot;
     queue_.for_each([&](const QueueKey& key) {
@@ -48,8 +48,8 @@ bool Simulation::start(NodeId node, Duration after) {
     if (step_ == 0 || after.ns > 0) {
         queue_.push(QueueKey::make(now_ + after, next_order(), place));
     } else {
-        // The start counts as a step. Take back the step that the action began, so that only one
-        // step is counted.
+        // Starting the node increments the step counter. The action has already incremented it, so
+        // decrement it here to count only one step.
         --step_;
         handle_slow_path(place);
     }
@@ -57,8 +57,8 @@ bool Simulation::start(NodeId node, Duration after) {
 }
 
 // Advances time by `span` for one node only. The node's clocks move forward, and its timers become
-// due that much sooner. All timers that expire within the span fire in order in this one step,
-// including timers that are set during the span.
+// due that much sooner. Every timer that expires within the span fires, in order of expiry. This
+// includes timers that are set during the span.
 bool Simulation::pass_time(NodeId node, Duration span) {
     // Limit the number of timeouts, because a timer of length 0 that keeps setting itself would
     // loop forever.
@@ -109,8 +109,8 @@ bool Simulation::set_timer(NodeId node, const Action& action) {
     return true;
 }
 
-// Overwrites fields of a node's state. The new disk state counts as already durable and known to
-// other nodes, so this change cannot itself violate an invariant.
+// Overwrites fields of a node's state. The new disk state is treated as if it were already durable
+// and known to other nodes. The overwrite itself therefore cannot violate an invariant.
 bool Simulation::set_state(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
     if (!slot.up) {
@@ -155,8 +155,8 @@ bool Simulation::set_options(NodeId node, const Action& action) {
     return std::exchange(own_options_[node], changed).given != changed.given;
 }
 
-// Assigns the random streams of a node's timers in advance, for a node with a `timeout_seed`. This
-// saves `arm` from checking for that seed whenever a timer is set.
+// Assigns the random streams of all timers of a node that has a `timeout_seed`. Because this is
+// done in advance, `arm` need not check for a `timeout_seed` each time it sets a timer.
 void Simulation::seed_timeouts(NodeId node) {
     for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
         const auto place = layout_.place(slot);
@@ -204,7 +204,7 @@ bool Simulation::crash(NodeId node) {
     }
     ++slot.incarnation;
     slot.paused = false;
-    // A node with the flag `plain` always has an empty inbox, so there is nothing to clear.
+    // If `slot.plain` is set, the node's inbox is known to be empty and need not be cleared.
     if (!slot.plain) {
         clear_inbox(node);
     }
@@ -215,8 +215,9 @@ bool Simulation::crash(NodeId node) {
             queue_.remove(start);
             free_slot(start);
         }
-        // A cluster with an initial leader is assumed to have run before time 0. Run the start
-        // handler, so that the node's disk holds the state from that earlier time.
+        // A cluster with an initial leader is assumed to have been running before time 0. Run the
+        // node's start handler, so that its disk holds the state that it would have had before the
+        // crash.
         if (config_->initial_leader != no_node) {
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
@@ -233,8 +234,8 @@ bool Simulation::crash(NodeId node) {
     }
     copy_disk(cell_of(slot), stable_of(slot));
     forget_memory(node);
-    // If a write is unfinished, messages may be waiting for it. Collect them, so that they are
-    // dropped below.
+    // Outgoing messages may be waiting for an unfinished disk write. Move them to `held_messages_`,
+    // so that they are dropped below.
     if (slot.disk_ready > now_) {
         hold_unsent(node);
     }
@@ -277,8 +278,8 @@ bool Simulation::restart(NodeId node, bool lose_disk) {
     return true;
 }
 
-// Pauses a node, like SIGSTOP. It handles and sends nothing, but its disk finishes the writes in
-// progress.
+// Pauses a node, like SIGSTOP. The node handles no events and sends no messages, but its disk
+// finishes the writes in progress.
 bool Simulation::pause(NodeId node) {
     Slot& slot = slots_[node - 1];
     if (slot.paused || (!slot.up && slot.started)) {
@@ -300,8 +301,8 @@ bool Simulation::pause(NodeId node) {
     return true;
 }
 
-// Resumes a paused node. It handles its queued events in order, and sends the messages that the
-// pause held back.
+// Resumes a paused node. The node handles its queued events in order, and sends the messages that
+// were held back during the pause.
 bool Simulation::resume(NodeId node) {
     Slot& slot = slots_[node - 1];
     if (!slot.paused) {
@@ -322,9 +323,10 @@ bool Simulation::resume(NodeId node) {
     return true;
 }
 
-// Changes the offset or the drift of a node's clock. A new offset makes the wall clock jump, and
-// also `context.clock` if the node has no monotonic clock. The offset does not affect timers. A new
-// drift applies to both clocks from now on.
+// Changes the offset or the drift of a node's clock. A new offset makes the wall clock jump, but
+// does not affect timers. If the node has no monotonic clock, the clock that handlers read
+// (`context.clock`) jumps too. A new drift applies to both the wall clock and the monotonic clock
+// from now on.
 bool Simulation::set_clock(NodeId node, const Action& action) {
     NodeConfig& config = own_config(node);
     Slot& slot = slots_[node - 1];
@@ -340,8 +342,8 @@ bool Simulation::set_clock(NodeId node, const Action& action) {
     if (!changes_rate) {
         return true;
     }
-    // Armed timers keep their remaining time on the node's clock, so their deadlines move with the
-    // new rate.
+    // Each armed timer keeps its remaining time as measured by the node's clock. That clock now
+    // runs at a new rate, so recompute each timer's deadline in true time.
     const Instant since = std::exchange(clock_since_[node - 1], now_);
     const std::int64_t old_rate = clock_rate(node);
     config.clock_drift_ppb = drift;

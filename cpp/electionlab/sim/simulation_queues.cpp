@@ -7,9 +7,9 @@
 
 namespace electionlab {
 
-// Adds an event to its node's inbox if the node is paused or busy, or if the event takes time to
-// process. Queueing the event counts as a step. Returns false if the node can handle the event
-// immediately.
+// Adds an event to its node's inbox if the node cannot handle it immediately. That is the case if
+// the node is paused or busy, or if the event takes time to process. Returns whether the event was
+// queued. Queueing counts as a step of the run.
 bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     const NodeId node = bodies_[slot].to;
     const Slot& there = slots_[node - 1];
@@ -42,7 +42,8 @@ bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     return true;
 }
 
-// Handles a wakeup, at which the node starts or finishes processing the first event in its inbox.
+// Handles a wakeup event. The node either starts or finishes processing the first event in its
+// inbox.
 void Simulation::process_inbox(NodeId node) {
     Inbox& inbox = inboxes_[node - 1];
     free_slot(std::exchange(inbox.wakeup, no_slot));
@@ -86,8 +87,8 @@ void Simulation::start_processing(NodeId node) {
     inboxes_[node - 1].in_progress = true;
 }
 
-// Schedules the event at which the node continues with its inbox, for the time when the node
-// becomes free. Does nothing if the node is paused or its inbox is empty.
+// Schedules a wakeup event, which makes the node process its inbox as soon as the node is free.
+// Does nothing if the node is paused, its inbox is empty, or a wakeup is already scheduled.
 void Simulation::schedule_wakeup(NodeId node) {
     const Slot& slot = slots_[node - 1];
     if (inboxes_[node - 1].first == no_slot || inboxes_[node - 1].wakeup != no_slot ||
@@ -137,8 +138,8 @@ void Simulation::record_wait(std::uint32_t slot, WaitReason why) {
     }
 }
 
-// Marks a leader as paused if it will be blocked for at least `stall_threshold`. It counts as a
-// leader again when it handles its next event.
+// Marks a leader as paused if it will be blocked for at least `stall_threshold`. The node counts as
+// a leader again when it handles its next event.
 void Simulation::check_stall(NodeId node) {
     View view = views_[node - 1];
     if (view.leads() && slots_[node - 1].busy_until - now_ >= stall_threshold) {
@@ -147,8 +148,8 @@ void Simulation::check_stall(NodeId node) {
     }
 }
 
-// Records that a queued timeout is ignored, because its timer was reset or cancelled while it
-// waited.
+// Records that a queued timeout is ignored. This happens if the timer was reset or cancelled while
+// the timeout waited in the node's inbox.
 void Simulation::lapse(NodeId node, std::uint32_t timer, NodeId about) {
     begin_event(RowKind::lapse, node);
     last_.timer = static_cast<std::int8_t>(timer);
@@ -178,8 +179,7 @@ void Simulation::clear_inbox(NodeId node) {
     refresh_plain(node);
 }
 
-// Moves the messages that a node has not sent yet from the event queue to `held_messages_`,
-// earliest first.
+// Moves a node's unsent messages from the event queue to `held_messages_`, sorted by arrival time.
 void Simulation::hold_unsent(NodeId node) {
     const std::size_t known = held_messages_.size();
     queue_.for_each([&](const QueueKey& key) {
@@ -196,13 +196,14 @@ void Simulation::hold_unsent(NodeId node) {
     }
 }
 
-// Sends the messages that a pause held back. Each leaves now, or when its disk write finishes, and
-// keeps its original delay.
+// Sends the messages that were held back while the node was paused. Each message leaves now, or as
+// soon as the disk write that it waits for has finished. Its network delay stays the same.
 void Simulation::release_unsent(NodeId node) {
     if (held_messages_.empty()) {
         return;
     }
-    // For each receiver, the latest arrival time so far. It keeps messages on FIFO links in order.
+    // `latest` holds the latest arrival time so far at each receiver. It is used to keep the
+    // messages on FIFO links in order.
     std::vector<Instant> latest(std::size_t{actors_} + 1);
     std::erase_if(held_messages_, [&](const QueueKey& key) {
         Pending& p = bodies_[key.slot()];

@@ -1,9 +1,10 @@
-// The deadlines of all timers. Each timer has a fixed slot, so re-arming it is a single store.
+// A table of the deadlines of all timers. Each timer has a fixed entry (its slot), so re-arming a
+// timer only overwrites that entry.
 //
-// The earliest deadline is found with a tree whose blocks have 64 children each. Each block caches
-// its earliest timer, and is scanned again only after that timer has changed. For small clusters
-// this is faster than a heap, because the timer that a heartbeat re-arms is rarely the earliest
-// one.
+// The earliest deadline is found with a tree. Each tree node, called a block, has 64 children and
+// caches the earliest timer below it. A block is scanned again only after that timer has changed.
+// For small clusters this is faster than a heap, because a heartbeat rarely re-arms the earliest
+// timer.
 #pragma once
 
 #include <algorithm>
@@ -78,10 +79,12 @@ class TimerTable {
         }
     }
     EL_HOT void expire(std::size_t slot) { set(slot, Instant::never(), slots_[slot].order); }
-    /// Returns the index of the timer's next random draw.
+    /// Counts one more random timeout for this timer, and returns the new count. The count serves
+    /// as the position in the timer's random stream.
     EL_HOT std::uint32_t draw(std::size_t slot) { return ++slots_[slot].draws; }
     EL_HOT RandomStream& stream(std::size_t slot) { return slots_[slot].stream; }
-    /// Clears the cached random streams, because another trial has different ones.
+    /// Clears the timers' cached random streams, because a run with another trial number needs
+    /// different streams.
     void forget_streams() {
         for (Slot& slot : slots_) {
             slot.stream = {};
@@ -94,16 +97,17 @@ class TimerTable {
     [[nodiscard]] const Slot& at(std::size_t slot) const { return slots_[slot]; }
     [[nodiscard]] std::size_t size() const { return slots_.size() - 1; }
 
-    /// The slot that expires first. If no timer is armed, it returns a slot whose time is `never`.
+    /// Returns the index of the timer that expires first. If no timer is armed, the timer at the
+    /// returned index has the deadline `never`.
     [[nodiscard]] std::size_t earliest() {
         if (earliest_ == unknown) {
             find_earliest();
         }
         return earliest_;
     }
-    /// Whether every timer expires after an event with the time `at` and the sequence number
-    /// `order`. It first tries a cached lower bound, and searches for the earliest timer only if
-    /// that bound is not enough.
+    /// Returns whether every timer is due after the event with the time `at` and the sequence
+    /// number `order`. A cached lower bound on the deadlines often decides this. Only otherwise
+    /// does the function search for the earliest timer.
     [[nodiscard]] EL_HOT bool none_before(std::int64_t at, std::uint64_t order) {
         if (before({at, order}, first_)) {
             return true;
@@ -113,15 +117,16 @@ class TimerTable {
 
  private:
     static constexpr std::size_t block_size = 64;
-    // Marks a cached slot index that is out of date and must be recomputed.
+    // A cached timer index has this value if it is out of date and must be recomputed.
     static constexpr std::size_t unknown = static_cast<std::size_t>(-1);
 
     EL_HOT static bool before(const Due& a, const Due& b) {
         return a.at < b.at || (a.at == b.at && a.order < b.order);
     }
 
-    // Updates the cached earliest timer of each block that contains `slot`. If `slot` was a block's
-    // earliest timer, the block is marked to be scanned again.
+    // Updates the tree after the timer at index `slot` has changed. Each tree node (block) above
+    // that timer caches its earliest timer. If the changed timer was the cached one, the block is
+    // marked to be scanned again.
     EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
@@ -145,7 +150,7 @@ class TimerTable {
         first_ = slots_[earliest_];
     }
 
-    // Returns the earliest slot in the blocks [begin, end) of a level.
+    // Returns the index of the earliest timer below the tree nodes [begin, end) of the given level.
     std::size_t find(std::size_t level, std::size_t begin, std::size_t end) {
         std::vector<std::size_t>& blocks = levels_[level];
         std::size_t best = unknown;
@@ -161,9 +166,9 @@ class TimerTable {
         return best;
     }
 
-    // Returns the earliest slot in [begin, end), and sets `others_` to the second earliest
-    // deadline. The slot at `end` serves as a sentinel, so that the loop needs no bounds check for
-    // most slots.
+    // Returns the index of the earliest timer in [begin, end), and sets `others_` to the second
+    // earliest deadline. The entry at `end` serves as a sentinel, so that most iterations need no
+    // bounds check.
     std::size_t scan(std::size_t begin, std::size_t end) {
         Slot* const slots = slots_.data();
         const std::int64_t behind = std::exchange(slots[end].at, std::int64_t{-1});
@@ -189,7 +194,8 @@ class TimerTable {
 
     // All timers, plus one extra slot at the end that `scan` uses as a sentinel.
     CopiedList<Slot> slots_;
-    // The earliest slot of each block, for each level of the tree.
+    // The search tree. `levels_[level][i]` caches the index of the earliest timer below tree node i
+    // of that level.
     CopiedList<std::vector<std::size_t>> levels_;
     std::size_t earliest_ = unknown;
     // The earliest deadline. While `earliest_` is unknown, this is only a lower bound.

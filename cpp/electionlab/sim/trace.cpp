@@ -63,8 +63,9 @@ void Trace::cut_back(std::int64_t from) {
     std::size_t body_end = bodies_.size();
     while (rows > 0 && c.step[rows - 1] >= from) {
         --rows;
-        // Free a message's stored fields only if its `send` row is removed. The row of its arrival
-        // refers to the same fields, but the `send` row may belong to a step that is kept.
+        // Free a message's stored fields only when the trace row of its sending is removed.
+        // Removing the row of its arrival is not enough, because the `send` row shares those fields
+        // and may be kept.
         if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::send)) {
             body_end = std::min(body_end, static_cast<std::size_t>(c.body[rows]));
         } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) &&
@@ -337,8 +338,8 @@ EL_SMALL void Trace::add_details(const TraceRow& row, Value::Dict& entry) const 
     if (row.kind == RowKind::violation) {
         entry.emplace_back("invariant", Value(texts_[static_cast<std::size_t>(row.body)]));
     } else if (Value::Dict arguments = arguments_of(action_of(row)); !arguments.empty()) {
-        // The note of an action never has fields, so the key "fields" is free for the action's
-        // arguments.
+        // Store the action's arguments under the key "fields". A trace note can use that key too,
+        // but the note of an action never has fields, so the two cannot collide.
         entry.emplace_back("fields", Value(std::move(arguments)));
     }
     if (row.text >= 0) {

@@ -1,8 +1,8 @@
 // Lets a caller stop the engine in the middle of an event.
 //
 // A run can normally be stopped only between events. That is not enough when replaying an untrusted
-// file, because a single action can touch millions of links. Every loop whose length depends on
-// such a file therefore calls `Watchdog::poll`.
+// file, because a single action can touch millions of links. A loop must therefore call
+// `Watchdog::poll` if such a file can make it long.
 #pragma once
 
 #include <functional>
@@ -10,8 +10,9 @@
 
 namespace electionlab {
 
-/// While a watchdog exists, long loops on its thread call `check` periodically, and `check` can
-/// stop them by throwing. A cluster that was stopped in this way must be discarded.
+/// A scope guard that can interrupt long loops. While a `Watchdog` exists, long loops on its thread
+/// call `check` periodically. `check` stops a loop by throwing. A cluster that was stopped in this
+/// way must be discarded.
 class Watchdog {
  public:
     explicit Watchdog(std::function<void()> check)

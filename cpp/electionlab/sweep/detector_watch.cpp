@@ -7,7 +7,8 @@
 namespace electionlab {
 namespace {
 
-/// Runs the cluster, and tracks when and for how long the watcher suspects the watched node.
+/// Runs a cluster and counts how often and for how long the node `experiment.watcher` suspects that
+/// the node `experiment.watched` has failed.
 struct SuspicionTracker {
     const DetectorWatch& experiment;
     Cluster& cluster;

@@ -1,5 +1,5 @@
-// Trials that measure a failure detector: how often it suspects a live node, and how fast it
-// detects a crash.
+// Simulated runs (trials) that measure a failure detector. They measure how often the detector
+// suspects a live node, and how fast it detects a crash.
 //
 // The trials work with any protocol, because they only read which leader each node follows. The
 // node `watcher` counts as trusting the node `watched` while it follows `watched` as its leader.
@@ -26,24 +26,29 @@ namespace electionlab {
 struct DetectorWatch {
     NodeId watched = 1;
     NodeId watcher = 2;
-    /// The time that the detector gets to adapt before the measurement starts.
+    /// How long the cluster runs before the measurement starts, so that the failure detector can
+    /// adapt.
     Duration warm_up = seconds(5);
-    Duration observe = seconds(60);  ///< time in which false suspicions are counted
+    /// The length of the observation period, during which false suspicions are counted.
+    Duration observe = seconds(60);
     /// The time from the end of the observation to the crash is drawn uniformly from this range.
     DurationRange crash_after{Duration{0}, ms(100)};
     Duration horizon = seconds(10);  ///< how long the trial continues after the crash
 };
 
-/// The results, with one array per measure and one entry per trial.
+/// The measurements of a failure detector, with one array per measure and one entry per trial.
 struct DetectorTable {
-    std::vector<std::int64_t> mistakes;  ///< false suspicions during the observation
-    std::vector<double> suspected_ms;    ///< total duration of those suspicions
-    /// The time from the crash to the start of the final suspicion. It is 0 if the node was already
-    /// suspected, and NaN if the node is still trusted when the trial ends.
+    /// How often the watcher began to suspect the watched node while that node was alive.
+    std::vector<std::int64_t> mistakes;
+    /// The total time for which the watcher suspected the watched node while that node was alive.
+    std::vector<double> suspected_ms;
+    /// The time from the crash until the watcher suspected the crashed node for good. It is 0 if
+    /// the watcher already suspected the node at the crash. It is NaN if the watcher still trusts
+    /// the node when the trial ends.
     std::vector<double> detection_ms;
 };
 
-/// Creates the cluster for a trial, at time 0.
+/// A function that creates a new cluster, at time 0, for the trial with the given number.
 using ClusterMaker = std::function<std::unique_ptr<Cluster>(std::uint64_t trial)>;
 
 /// Runs `count` trials, beginning with trial number `first`, and returns their results.

@@ -12,11 +12,12 @@ namespace electionlab {
 namespace {
 
 constexpr double none = std::numeric_limits<double>::quiet_NaN();
-constexpr std::int64_t slice = 4096;  // events between two checks for cancellation
+// The number of events that a trial runs before it checks again whether it was cancelled.
+constexpr std::int64_t slice = 4096;
 
-// Returns the latest time at which a trial can apply its first action. Up to its first action, a
-// trial runs undisturbed. If there are no actions, the result is a time before 0, because a trial
-// may then end at any event.
+// Returns the latest time at which a trial can apply its first action, such as a crash. Before that
+// action, the trial runs undisturbed. A trial without actions may end at any event, so in that case
+// the function returns a time before 0.
 Instant latest_first_action(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
     for (const Experiment::TimedAction& moment : experiment.moments) {
@@ -25,7 +26,7 @@ Instant latest_first_action(const Experiment& experiment) {
     return latest;
 }
 
-// Whether the condition `until` that ends a trial has been met.
+// Returns whether the simulation has met the trial's end condition, `until`.
 bool is_over(const Simulation& simulation, Until until) {
     switch (until) {
         case Until::agreed:
@@ -83,8 +84,8 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
             return false;
         }
         if (simulation_.protocol().has().side_effects) {
-            // Watch for a livelock only in protocols written in Python, which are the ones that
-            // declare side effects.
+            // Only protocols written in Python declare side effects. Check these protocols for a
+            // livelock, in which events keep running but time never advances.
             livelock.count(simulation_.now(), slice);
         }
     }
@@ -102,7 +103,8 @@ void TrialRunner::draw_action_times(std::uint64_t trial) {
     }
 }
 
-// Runs one trial and writes its results to `row` of the table. Returns false if it was cancelled.
+// Runs one trial and writes its results to `row` of the table. Returns false if the trial was
+// cancelled.
 bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t row) {
     const Experiment& experiment = *experiment_;
     draw_action_times(trial);
@@ -157,8 +159,8 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
     // Returns when a stage of the failover (such as "elected") was first reached, in ms since the
-    // start of the measurement. It searches all failovers, because a new leader may fail before all
-    // nodes follow it, and the remaining stages then belong to a later failover.
+    // start of the measurement. All failovers are searched, because a new leader may fail before
+    // all nodes follow it. The remaining stages then belong to a later failover.
     const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {

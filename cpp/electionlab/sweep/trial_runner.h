@@ -45,11 +45,11 @@ class TrialRunner {
     std::shared_ptr<const Experiment> experiment_;
     SharedPrefix prefix_;
     std::uint64_t seed_;
-    // The actions of the current trial in order of time. Each pair holds the time of an action and
-    // its index in `Experiment::moments`.
+    // The actions of the current trial, sorted by time. Each pair holds the time of an action and
+    // the action's index in `Experiment::moments`.
     std::vector<std::pair<Instant, std::size_t>> due_;
-    // The values at the start of the measurement. They stay at their defaults if trials are
-    // measured from time 0.
+    // The time and the counters at the start of the measurement. They keep their default values if
+    // the measurement starts at time 0.
     Baseline baseline_;
     const std::atomic<bool>* cancelled_ = nullptr;
 };
