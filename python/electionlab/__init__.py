@@ -7,7 +7,7 @@
 >>> cluster.run_until_leader().epoch
 2
 
-The top of the package holds the protocols, `Cluster` and its settings, and the functions `sweep`,
+The package itself exports the protocols, `Cluster` and its settings, and the functions `sweep`,
 `check`, `compare`, `audit`, `advise` and `conform`. All other names are in submodules:
 
 - `actions`: faults and other actions to schedule; `delays`: distributions of delays
@@ -30,8 +30,8 @@ _load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 # optional Matplotlib is installed.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-# When a name is unknown, the error suggests a similar name from these submodules. Only these are
-# searched, because their names can be listed without expensive imports.
+# If a user asks for an unknown name, the error suggests a similar name from these submodules. The
+# other submodules are not searched, because listing their names needs expensive imports.
 _SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
 
 

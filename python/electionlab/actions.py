@@ -53,8 +53,8 @@ __all__ = [
 ]
 
 #: The ways to name a node in an action: by its number, by the name of a service (such as "lease
-#: manager"), or by one of the words "leader", "follower", "random" and "trigger". "trigger" is the
-#: node that met the condition of `when`.
+#: manager"), or by one of the words "leader", "follower", "random" and "trigger". In an action that
+#: was scheduled with `when`, "trigger" means the node that met the condition.
 NodeLike = int | str
 #: One node, or a collection of nodes.
 NodesLike = NodeLike | Iterable[NodeLike]
@@ -64,7 +64,10 @@ MessageLike = int | str | PendingEvent
 
 
 class Action(dict[str, Any]):
-    """Something to do to a cluster, such as ``el.actions.crash(1)``. Pass it to ``Cluster.act``."""
+    """A fault or other change for a cluster, such as ``el.actions.crash(1)``.
+
+    Pass the action to ``Cluster.act`` to perform it.
+    """
 
     def __repr__(self) -> str:
         """Returns the Python call that creates this action."""
@@ -147,16 +150,20 @@ def _action(kind: str, **entries: Any) -> Action:
 
 
 def _lose_disk_entry(lose_disk: bool) -> Any:
-    """Returns ``lose_disk``, or None if it is False, so that the action omits the default.
+    """Returns the value to store in an action for the argument ``lose_disk``.
 
-    A value that is not a boolean is passed on unchanged, because the engine rejects it.
+    False is the default, so it becomes None and the action omits it. Any other value is returned
+    unchanged, so that the engine can reject a value that is not a boolean.
     """
     kept = type(lose_disk).__name__ in ("bool", "bool_") and not lose_disk
     return None if kept else lose_disk
 
 
 def nodes_of(name: str, nodes: NodesLike) -> list[NodeLike]:
-    """Converts one or more nodes to a list, with the sorted numbers before names like "leader"."""
+    """Converts one node or a collection of nodes to a list.
+
+    Node numbers come first, in ascending order. Names such as "leader" follow.
+    """
     one = isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable)
     given: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
     names = [node for node in given if isinstance(node, str)]
@@ -203,7 +210,7 @@ def restart(node: NodeLike, *, lose_disk: bool = False) -> Action:
 
 @explained
 def pause(node: NodeLike, *, resume_after_ms: float | None = None) -> Action:
-    """Freezes a node, as garbage collection or SIGSTOP would.
+    """Freezes a node, as a garbage collection pause or SIGSTOP would.
 
     Its events are queued until `resume` is called or ``resume_after_ms`` has passed.
     """
@@ -226,8 +233,8 @@ def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
 def partition(*groups: NodesLike) -> Action:
     """Cuts every link between nodes of different groups, both ways.
 
-    A node that is in no group keeps all its links, which allows partial partitions. If a group
-    contains the word "leader", the current leader is removed from all other groups. Inside
+    A node that is in no group keeps all its links, so you can create a partial partition. If a
+    group contains the word "leader", the current leader is removed from all other groups. Inside
     `at_random`, omit the groups to have them chosen at random.
 
     Raises:
@@ -241,7 +248,7 @@ def partition(*groups: NodesLike) -> Action:
 
 @explained
 def isolate(node: NodesLike) -> Action:
-    """Cuts off a node or a group of nodes from all others, including services."""
+    """Cuts all links between the given nodes and the other members and services."""
     alone = nodes_of("node", node)
     if not alone:
         raise ValueError(f"node={node!r}: must be a node or a group with nodes in it")
@@ -273,7 +280,7 @@ def heal(
     *,
     both_ways: bool = False,
 ) -> Action:
-    """Restores the cut links from the senders to the receivers, by default all cut links.
+    """Restores the cut links from the senders to the receivers. By default, restores all links.
 
     Args:
         sender: One or more nodes. Omit both ends to restore every link.
@@ -292,7 +299,7 @@ def set_link(
     *,
     both_ways: bool = True,
 ) -> Action:
-    """Changes the delay, loss or duplication of the given links, by default of all links."""
+    """Changes the delay, loss or duplication of some links. By default, changes all links."""
     if not isinstance(link, Link):
         raise ValueError(f"link={link!r}: must be an electionlab.Link")
     settings = Link(**{f.name: getattr(link, f.name) for f in dataclasses.fields(Link)})
@@ -304,7 +311,7 @@ def set_link(
 def set_clock(
     node: NodeLike, *, offset_ms: float | None = None, drift_ppm: float | None = None
 ) -> Action:
-    """Steps a node's wall clock, or changes the rate of both its clocks.
+    """Makes a node's wall clock jump, or changes the rate of its wall and monotonic clocks.
 
     Args:
         node: The node whose clocks change.
@@ -361,7 +368,9 @@ def deliver(
     *,
     copy: int | None = None,
 ) -> Action:
-    """Delivers an in-flight message now, or fires a timer if given one from ``pending``.
+    """Delivers an in-flight message now.
+
+    If ``message`` is a timer from ``Cluster.pending``, that timer fires instead.
 
     Args:
         message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
@@ -416,7 +425,8 @@ def delay(
 def send(message: str, /, sender: NodesLike, receiver: NodesLike, **fields: Any) -> Action:
     """Injects a message into the network: ``send("VoteRequest", 2, 1, term=7)``.
 
-    Like any other message from that node, it takes time to arrive and is lost on a cut link.
+    The message behaves like any other message from the sender, so it takes time to arrive and is
+    lost on a cut link.
 
     Args:
         message: The kind of message.
@@ -437,7 +447,7 @@ def tick(node: NodeLike, for_ms: float) -> Action:
 
     Args:
         node: The node whose time advances.
-        for_ms: How much time passes. It stops early if timers have fired 100,000 times.
+        for_ms: How much time passes. The action ends early if timers have fired 100,000 times.
     """
     return _action("tick", node=node, for_ms=for_ms)
 
@@ -461,7 +471,8 @@ def set_timer(
 def set_state(node: NodeLike, /, **fields: Any) -> Action:
     """Overwrites fields of a node's state: ``set_state(2, current_term=5, voted_for=1)``.
 
-    No protocol rule runs and no timer changes. Disk fields become durable immediately.
+    The change runs no protocol code and affects no timer. Changed disk fields become durable
+    immediately.
 
     Args:
         node: The node to change. It must be up.
@@ -475,9 +486,9 @@ def set_options(node: NodeLike, /, **options: Any) -> Action:
     """Changes some of the protocol's options at one node: ``set_options(2, pre_vote=True)``.
 
     The node uses the new values from its next event on, and keeps them across crashes. Running
-    timers keep their deadlines. Durations and a few boolean options can be changed at any moment,
-    but most other options only while the node is down. Options that describe the whole cluster
-    cannot change.
+    timers keep their deadlines. Durations and a few boolean options can be changed at any moment.
+    Most other options can be changed only while the node is down. Options that describe the whole
+    cluster cannot change.
 
     Args:
         node: The node to change.
@@ -519,7 +530,7 @@ def _check_field(name: str, value: Any) -> None:
 
 @explained
 def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
-    """Gives a node a command from a client or user: ``command(2, "Write", value=7)``.
+    """Sends a client's or user's command to a node, as in ``command(2, "Write", value=7)``.
 
     A node that is down or paused misses the command. A node that is writing to its disk handles the
     command after the write.
@@ -562,8 +573,7 @@ def when(
         role: Wait until the node takes this role, such as ``"candidate"``.
         epoch: Wait until the node's epoch (its term, in Raft) is at least this.
         message: Wait until the node sends this kind of message, such as ``"VoteReply"``.
-        occurrence: Which time the condition must be met. 1 is the first time, 2 the second, and so
-            on.
+        occurrence: Wait until the condition has been met this many times.
     """
     condition = {
         k: v
@@ -596,8 +606,8 @@ def at_random(
     distribution), a pair (a uniform range) or a `Delay`.
 
     Args:
-        action: What to do. New nodes are chosen each time if its node is ``"random"``, or if it is
-            a partition without groups or a cut without nodes.
+        action: What to do. Each repetition chooses new nodes if the action's node is ``"random"``.
+            The same holds for a partition without groups and for a cut without nodes.
         every_ms: The time between repetitions.
         repair_after_ms: Undo the action (restart, resume, heal) after this time. If False, it is
             never undone.

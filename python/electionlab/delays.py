@@ -65,8 +65,8 @@ class Delay:
         return f"{self.spec['kind']}({', '.join(f'{k}={v!r}' for k, v in given.items())})"
 
 
-#: The ways to give a delay: a number is a constant in ms, a pair is a uniform range that includes
-#: both ends, and a `Delay` is any other distribution.
+#: The ways to specify a delay. A number is a constant delay in ms. A pair is a uniform range that
+#: includes both ends. A `Delay` is any other distribution.
 DelayLike = float | tuple[float, float] | Delay
 
 
@@ -138,8 +138,8 @@ def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
     """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
 
     Between two neighbouring percentiles, the delay follows the log-normal distribution that has
-    those two percentiles. The lowest and the highest of these pieces are extrapolated, so the delay
-    has no upper limit.
+    those two percentiles. The first and the last of these distributions also apply outside the
+    given percentiles, so the delay has no upper limit.
     """
     pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
     return _delay("percentiles", times_ms=pairs)
@@ -150,8 +150,9 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
     """A delay that follows a cumulative histogram, as Prometheus exports it.
 
     ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100
-    at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half its limit.
-    Beyond the last sample, the tail continues as a log-normal distribution with the same median.
+    at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half of its upper
+    limit (0.5 ms in the example). Beyond the last sample, the tail continues as a log-normal
+    distribution with the same median.
     """
     from statistics import NormalDist
 
@@ -167,9 +168,9 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
         if count < before or not count.is_integer():
             raise bad
         end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        # Represent each non-empty bucket by two points, a quarter of a sample inside its ends.
-        # Neighbouring buckets then never share a probability, so interpolation can cross the empty
-        # buckets between them.
+        # Turn each non-empty bucket into two points of the cumulative distribution, one for each
+        # end. Move each point inwards by a quarter of a sample, so that neighbouring buckets never
+        # use the same probability as a key of `times`.
         if count > before:
             times[(before + 0.25) / total] = start
             times[(count - 0.25) / total] = end

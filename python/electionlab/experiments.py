@@ -1,4 +1,4 @@
-"""Experiments, which define the faults in each trial of a sweep, such as a leader's crash.
+"""Experiments for parameter sweeps. An experiment defines the faults, such as a leader crash.
 
 A sweep runs many random simulations, called trials, for each combination of parameter values. An
 experiment is an immutable value with named parameters. To vary one of them in a sweep, call it
@@ -8,7 +8,8 @@ experiment is an immutable value with named parameters. To vary one of them in a
     >>> experiments.leader_crash(at=0.5)
     leader_crash(at=0.5)
 
-The engine runs all experiments except `custom`. docs/guides/sweeps.md says what each one measures.
+A `custom` experiment runs in Python, and all others run inside the C++ engine.
+docs/guides/sweeps.md says what each one measures.
 """
 
 from __future__ import annotations
@@ -28,8 +29,9 @@ from electionlab.actions import pause as pause_action
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-#: The conditions that can end a trial. "agreed" means that all live nodes follow one leader,
-#: "elected" that some node acts as leader, and "horizon" that the time limit is reached.
+#: The conditions that can end a trial (one simulation of a sweep). "agreed" means that all live
+#: nodes follow one leader. "elected" means that some node acts as leader. "horizon" means that the
+#: time limit is reached.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
 TimedAction = tuple[Any, Action]
@@ -64,7 +66,7 @@ def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[fl
 
 
 def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
-    """Returns ``given_ms``, or the protocol's ``heartbeat_interval_ms`` if it is None.
+    """Returns ``given_ms`` if it is set, or else the protocol's ``heartbeat_interval_ms``.
 
     Raises:
         ValueError: ``given_ms`` is None and the protocol has no such option.
@@ -83,7 +85,7 @@ def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """Defines the trials of a sweep: their faults, when measuring starts, and when they end.
+    """Defines each simulation (trial) of a sweep: its faults, its measured part and its end.
 
     Attributes:
         until: What ends a trial after its last action. With "agreed", every live node must follow
@@ -93,10 +95,11 @@ class Experiment:
     """
 
     kind: ClassVar[str] = ""
-    #: Whether each trial runs as a Python `Cluster` instead of inside the engine.
+    #: True if each simulation of the sweep is driven from Python through a `Cluster`. False if the
+    #: simulations run entirely inside the C++ engine.
     in_python: ClassVar[bool] = False
-    #: The names of the values that each trial measures, or None if the user's function chooses
-    #: them.
+    #: The names of the values that are measured in each simulation of the sweep. None means that
+    #: the user's function chooses the names.
     measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
 
     until: str = "agreed"
@@ -114,7 +117,7 @@ class Experiment:
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """Every parameter that can be swept, by name."""
+        """A dict of all parameters that a sweep can vary, with their current values."""
         return {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
 
     def replaced(self, **changes: Any) -> Self:
@@ -129,24 +132,28 @@ class Experiment:
         return dataclasses.replace(self, **changes)
 
     def initial_leader(self, protocol: Any) -> int | None:
-        """The leader at the start of a trial, or None."""
+        """Returns the node that leads when each simulation starts, or None if no node does."""
         leader = getattr(self, "leader", 0)
         return whole_number("leader", leader, 1, protocol.nodes) if leader else None
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Returns the actions of a trial, each paired with its time (or range of times) in ms."""
+        """Returns the actions of one simulation as (time, action) pairs.
+
+        Each time is in ms, and is either a number or a (low, high) range.
+        """
         return []
 
     def measured(self) -> tuple[int, bool]:
-        """Returns the index of the action that starts the measurement, and a flag.
+        """Returns (index, only_leaderless), which say when and whether a simulation is measured.
 
-        An index of -1 means the start of the trial. If the flag is true, a trial is measured only
-        if that action leaves the cluster without a leader.
+        Measuring starts at the action with this index in `moments`, or at time 0 if the index is
+        -1. If ``only_leaderless`` is true, the simulation is measured only if that action leaves
+        the cluster without a leader.
         """
         return -1, False
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """Returns the experiment for a protocol, as a dictionary for the engine.
+        """Converts this experiment to the dict that the engine needs to run it on ``protocol``.
 
         Raises:
             ValueError: A parameter does not fit the protocol; the message names it.
@@ -218,7 +225,7 @@ class WithLeader(Experiment):
             )
 
     def moment_ms(self, protocol: Any) -> float | tuple[float, float]:
-        """The time of the fault, in ms since the start."""
+        """Returns the time of the fault in ms since the start, or a (low, high) range of times."""
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
         start = self.warm_up_ms + self.after_heartbeats * interval
         if isinstance(self.at, tuple):
@@ -226,7 +233,7 @@ class WithLeader(Experiment):
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
-        """Starts measuring at the fault, and skips a trial in which no leader is lost."""
+        """Makes measuring start at the fault, and only if the fault leaves no leader."""
         return 0, True
 
 
@@ -249,7 +256,7 @@ class LeaderCrash(WithLeader):
             milliseconds("restart_after_ms", self.restart_after_ms)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Schedules the crash of the leader."""
+        """Returns one timed action, which crashes the leader."""
         lost = crash("leader", restart_after_ms=self.restart_after_ms)
         return [(self.moment_ms(protocol), lost)]
 
@@ -272,7 +279,7 @@ class Pause(WithLeader):
         milliseconds("lasting_ms", self.lasting_ms)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Schedules the pause of the leader, which ends after ``lasting_ms``."""
+        """Returns one timed action, which pauses the leader for ``lasting_ms``."""
         held = pause_action("leader", resume_after_ms=self.lasting_ms)
         return [(self.moment_ms(protocol), held)]
 
@@ -282,8 +289,9 @@ class Pause(WithLeader):
 class Partition(WithLeader):
     """Cuts off the leader together with a minority, and later heals the partition.
 
-    The old leader may keep acting as leader. So ``no_majority_leader_ms`` and ``split_brain_ms``
-    are more useful here than ``elected_ms``, which counts from the loss of the last leader.
+    The old leader may keep acting as leader, and ``elected_ms`` starts counting only when no leader
+    is left. The measures ``no_majority_leader_ms`` and ``split_brain_ms`` are therefore more useful
+    here.
 
     Attributes:
         at: When the links are cut, as a fraction of the heartbeat interval from 0 to 1. A range is
@@ -312,7 +320,7 @@ class Partition(WithLeader):
             whole_number("leader_side", self.leader_side, 1)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Schedules the partition and its healing."""
+        """Returns two timed actions. The first creates the partition and the second heals it."""
         n = protocol.nodes
         leader = self.initial_leader(protocol) or 1
         if n < 2:
@@ -325,7 +333,7 @@ class Partition(WithLeader):
         return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
 
     def measured(self) -> tuple[int, bool]:
-        """Starts measuring when the links are cut, even if the cluster still has a leader then."""
+        """Makes measuring start when the links are cut, even if a leader remains."""
         return 0, False
 
 
@@ -334,7 +342,8 @@ class Partition(WithLeader):
 class RollingRestart(Experiment):
     """Restarts the nodes one at a time and measures the time without a leader.
 
-    Measuring starts at the first shutdown and ends when all nodes agree after the last restart.
+    Measuring starts at the first shutdown and ends when all nodes agree on a leader after the last
+    restart.
 
     Attributes:
         start_ms: The time of the first shutdown.
@@ -365,7 +374,7 @@ class RollingRestart(Experiment):
             raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Schedules a crash and a restart for each node."""
+        """Returns timed actions that crash and restart each node in turn."""
         leader = self.initial_leader(protocol)
         order = [node for node in range(1, protocol.nodes + 1) if node != leader]
         if leader is not None:
@@ -377,7 +386,7 @@ class RollingRestart(Experiment):
         return found
 
     def measured(self) -> tuple[int, bool]:
-        """Starts measuring when the first node is shut down."""
+        """Makes measuring start when the first node is shut down."""
         return 0, False
 
 
@@ -386,10 +395,9 @@ class RollingRestart(Experiment):
 class Watch(Experiment):
     """Measures a failure detector: one node monitors another, which eventually crashes.
 
-    The watcher counts as suspecting the watched node whenever it does not follow that node as its
-    leader. The measures are ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their
-    total length) and ``detection_ms`` (the time from the crash until the suspicion becomes
-    permanent).
+    The watched node is "suspected" whenever the watcher does not follow it as leader. The measures
+    are ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their total length) and
+    ``detection_ms`` (the time from the crash until the suspicion becomes permanent).
 
     Attributes:
         watched: The node that is monitored.
@@ -419,7 +427,7 @@ class Watch(Experiment):
             raise ValueError(f"observe_ms={self.observe_ms!r}: must be above 0")
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """Returns the experiment for a protocol, as a dictionary for the engine."""
+        """Converts this experiment to the dict that the engine needs to run it on ``protocol``."""
         if not hasattr(protocol, "engine_name"):
             raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's protocols")
         names = ("watched", "watcher", "warm_up_ms", "observe_ms", "horizon_ms")
@@ -431,7 +439,10 @@ class Watch(Experiment):
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class _FunctionExperiment(Experiment):
-    """Base class of experiments that call a user's function and can sweep its parameters."""
+    """Base class of experiments that call a user's function.
+
+    A sweep can vary the parameters of that function too.
+    """
 
     given: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
@@ -441,7 +452,7 @@ class _FunctionExperiment(Experiment):
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """Every parameter that can be swept, by name, including the function's own."""
+        """A dict of all parameters that a sweep can vary, including the user function's."""
         own = {
             f.name: getattr(self, f.name)
             for f in dataclasses.fields(self)
@@ -450,7 +461,7 @@ class _FunctionExperiment(Experiment):
         return {**own, **self.given}
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with new values for parameters of the experiment or of its function."""
+        """Returns a copy with changed parameters, which may include the user function's."""
         names = {f.name for f in dataclasses.fields(self)} - {"given", "function", "actions"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -467,7 +478,9 @@ class _FunctionExperiment(Experiment):
 def check_parameters(
     kind: str, function: Callable[..., Any] | None, given: Mapping[str, Any], taken: int = 0
 ) -> None:
-    """Checks that a function accepts the keywords in ``given`` after its first ``taken`` arguments.
+    """Checks that every key of ``given`` is a parameter of ``function``.
+
+    The function's first ``taken`` parameters do not count, because they are passed by position.
 
     Raises:
         ValueError: A keyword is unknown. The message names the first such keyword.
@@ -533,14 +546,14 @@ class Schedule(_FunctionExperiment):
         return self._read()
 
     def measured(self) -> tuple[int, bool]:
-        """Returns the index of the action that starts the measurement, and ``lost_leader_only``."""
+        """Returns (index of the action at which measuring starts, ``lost_leader_only``)."""
         return -1 if self.measure_from is None else self.measure_from, self.lost_leader_only
 
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Custom(_FunctionExperiment):
-    """An experiment in which your function drives each trial. Create one with `custom`."""
+    """An experiment in which your function drives each simulation. Create one with `custom`."""
 
     kind: ClassVar[str] = "custom"
     in_python: ClassVar[bool] = True
@@ -560,7 +573,7 @@ class Custom(_FunctionExperiment):
         check_parameters(self.kind, self.function, self.given, taken=1)
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with new values for parameters of the experiment or of its function."""
+        """Returns a copy with changed parameters, which may include the user function's."""
         names = {"until", "horizon_ms", "leader"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -627,7 +640,7 @@ def schedule(
 def custom(
     function: Callable[..., Mapping[str, float]], *, leader: int = 0, **parameters: Any
 ) -> Custom:
-    """Creates an experiment in which your Python function runs each trial.
+    """Creates an experiment in which your Python function runs each simulation of a sweep.
 
     Such an experiment is slower than a built-in one, but it can use every method of `Cluster`.
 

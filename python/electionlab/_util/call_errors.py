@@ -1,4 +1,6 @@
-"""Errors for invalid calls that name the argument, say what is allowed and suggest a fix.
+"""Helpful errors for invalid function calls.
+
+Each error names the argument, says what is allowed and suggests a fix.
 
 Python's own errors may name an internal function, and they do not list the valid arguments.
 """
@@ -22,15 +24,15 @@ C = TypeVar("C", bound=Callable[..., Any])
 
 
 class CallError(ValueError, TypeError):
-    """A call has a missing, unknown or extra argument."""
+    """Raised when a call has a missing, unknown or extra argument, or one of the wrong type."""
 
 
 def explained(target: C) -> C:
     """Decorates a public function or class, so that an invalid call raises a `CallError`.
 
     On a class, the decorator wraps ``__init__`` and the public methods that the class itself
-    defines. Put it above ``@dataclass``, because ``__init__`` exists only after ``@dataclass`` has
-    run.
+    defines. Put the decorator above ``@dataclass``, because ``__init__`` exists only after
+    ``@dataclass`` has run.
     """
     if not isinstance(target, type):
         return cast(C, _wrapped(target, target.__name__))

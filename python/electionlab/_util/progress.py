@@ -21,11 +21,11 @@ if TYPE_CHECKING:
 SearchCallback = Callable[[dict[str, Any]], "bool | None"]
 CountCallback = Callable[[int, int], object]
 
-#: By default, a progress bar appears after this many seconds.
+#: By default, a progress bar appears only after a task has run for this many seconds.
 BAR_DELAY_S = 2.0
 
-#: While a task that reports progress is running, this holds a function that refreshes its bar.
-#: Nested tasks call that function instead of showing a second bar.
+#: Holds the function that refreshes the progress bar of the running task, or None if no task is
+#: running. A nested task calls that function instead of showing a second bar.
 _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
 
 
@@ -79,7 +79,8 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
         # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
-    # Pass the width explicitly, because tqdm prints nothing if a terminal does not report it.
+    # Pass the width explicitly, because tqdm prints nothing if a terminal does not report its
+    # width.
     columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
     # Redraw the bar only rarely if stderr is redirected to a file, because every redraw would stay
     # in the file.
@@ -93,7 +94,8 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
 def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
     """Yields a progress callback that takes the number of finished items and their total.
 
-    The callback is ``progress`` itself if that is a function. Otherwise it draws a progress bar.
+    If ``progress`` is a function, it is used as the callback. Otherwise the callback draws a
+    progress bar.
     """
     if callable(progress):
         with _bar(False):
@@ -118,8 +120,8 @@ def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountC
 def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCallback | None]:
     """Yields the callback through which the model checker reports its progress.
 
-    The callback is ``progress`` itself if that is a function, and None if ``progress`` is False.
-    Otherwise it draws a progress bar.
+    If ``progress`` is a function, it is used as the callback. If ``progress`` is False, None is
+    yielded. Otherwise the callback draws a progress bar.
     """
     if progress is False or callable(progress):
         with _bar(False):

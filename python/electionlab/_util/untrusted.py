@@ -1,4 +1,6 @@
-"""Reads untrusted files safely, with limits on file type, size, and the cost of a replay.
+"""Reads untrusted files safely, with limits on their type and size.
+
+It also limits the CPU time and memory for replaying a trace file.
 
 Homework, traces and descriptions of runs may come from strangers. All such files are opened through
 this module, and any text from them is escaped with `shown` before it is printed.
@@ -121,7 +123,7 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
 
     Returns:
         The complete new lines, and the new value for ``read``. One call reads at most `MAX_TEXT`
-        bytes, and skips a line that is longer.
+        bytes, so a line that is longer than that is skipped.
     """
     if not os.path.isfile(path):
         return [], read
@@ -135,7 +137,9 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
 
 
 def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
-    """Yields a log file of any size in blocks of whole lines, decompressing it if it is gzip.
+    """Reads a log file of any size, and yields it in blocks of whole lines.
+
+    A gzip file is decompressed.
 
     The path "-" is the standard input. The pipe of a shell's ``<(command)`` is accepted too. A
     named pipe is rejected, because opening it blocks forever if nobody writes to it. A line of
@@ -189,8 +193,8 @@ def parse_json(text: bytes) -> Any:
     """Parses one JSON value, with limits on its size and depth.
 
     Raises:
-        ValueError: The text is not JSON, is too large or nested too deeply, has a number that is
-            not finite, a key twice, or invalid Unicode.
+        ValueError: The text is not JSON, is too large or is nested too deeply. Also raised for a
+            number that is not finite, a duplicate key or invalid Unicode.
     """
     if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
         raise ValueError(f"more than {MAX_VALUES:,} values")
@@ -204,7 +208,11 @@ def parse_json(text: bytes) -> Any:
 
 
 def check_depth(value: Any) -> Any:
-    """Returns a parsed value unless it is nested too deeply or holds an invalid number or text."""
+    """Validates a parsed value, and returns it unchanged.
+
+    Raises ValueError if the value is nested too deeply, or if it contains invalid Unicode or a
+    number that is not finite.
+    """
     level = [value]
     for _ in range(MAX_DEPTH):
         level = [inner for outer in level for inner in _children(outer)]
@@ -214,9 +222,10 @@ def check_depth(value: Any) -> Any:
 
 
 def require_regular_file(found: os.stat_result, path: str | os.PathLike[str]) -> None:
-    """Raises an error unless ``found`` describes a regular file.
+    """Raises an error unless the ``os.stat`` result ``found`` describes a regular file.
 
-    Other files are unsafe to read, because a pipe may never end and a device may have side effects.
+    Other kinds of file are unsafe to read, because a pipe may never end and a device may have side
+    effects.
 
     Raises:
         UntrustedFileError: The path is a pipe, a device or a socket.
@@ -292,9 +301,9 @@ class ReplayLimit:
         self._began, self._before = time.thread_time(), _memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
-        """Calls ``work(*args)``, and checks the limits periodically while the engine runs.
+        """Calls ``work(*args)``, and makes the engine check the limits periodically meanwhile.
 
-        The checks also happen in the middle of a simulated event that takes long to handle.
+        The engine checks them even in the middle of a slow simulated event.
         """
         return cast("T", _core.run_watched(lambda: work(*args), self.check))
 

@@ -1,4 +1,8 @@
-"""Argument checks. Each raises a ValueError with the name, the value and what is allowed."""
+"""Functions that validate arguments.
+
+For an invalid argument, each raises a ValueError that gives the argument's name, its value and the
+allowed values.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ T = TypeVar("T")
 
 
 def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") -> str:
-    """Returns the part of an error message that suggests a name and lists the allowed ones."""
+    """Returns text for an error message, such as "did you mean 'a'? Must be one of a, b"."""
     names = [str(each) for each in known]
     text = given if isinstance(given, str) and given.isprintable() else ""
     near = _core.closest(text, names)
@@ -34,9 +38,9 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 
 
 class Named(dict[str, T]):
-    """A dictionary whose lookup of an unknown key raises a ValueError listing the valid keys."""
+    """A dict that reports an unknown key with a ValueError, which lists the valid keys."""
 
-    #: What the error message calls a key, such as "preset" or "measure".
+    #: The word for a key in the error message, such as "preset" or "measure".
     kind = "name"
 
     def __missing__(self, name: Any) -> T:
@@ -46,8 +50,8 @@ class Named(dict[str, T]):
 def whole_number(name: str, value: Any, low: int, high: int | None = None) -> int:
     """Validates an integer from ``low`` to ``high``. Accepts NumPy integers, but not booleans."""
     if type(value) is int and low <= value and (high is None or value <= high):
-        # Return early for a plain int, because protocols written in Python call this function in
-        # every event.
+        # This is a fast path for a plain int. Speed matters because protocols written in Python
+        # call this function for every simulated event.
         return value
     kind = type(value).__name__
     number = None

@@ -1,9 +1,9 @@
 """The model checker, which tries every order of events.
 
-`electionlab.check` looks for a violation of an invariant, and `check_eventually` for a run that
-never reaches a goal. `Bounds`, `Budget` and `Timing` limit the states, the faults and the clocks.
-`shrink` shortens a failing run, `state_graph` returns all states of a small cluster, and `matrix`
-checks many protocols under many faults.
+`electionlab.check` looks for a violation of an invariant. `check_eventually` looks for a run that
+never reaches a goal. `Bounds` limits the search, `Budget` limits the faults, and `Timing` adds a
+model of time. `shrink` shortens a failing run. `state_graph` returns all states of a small cluster.
+`matrix` checks many protocols under many faults.
 """
 
 import lazy_loader

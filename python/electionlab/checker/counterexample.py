@@ -1,4 +1,4 @@
-"""Describes, replays, draws and saves the runs that the checker finds."""
+"""Describes, replays, draws and saves the runs that the model checker finds."""
 
 from __future__ import annotations
 
@@ -23,11 +23,12 @@ if TYPE_CHECKING:
     from electionlab.debugger.widget import Debugger
     from electionlab.traces.trace import Trace
 
-#: When a run from the checker is replayed, messages and timers are delayed by this many ms. The
-#: delay is so long that they happen only when a step of the run triggers them.
+#: When a run from the model checker is replayed, every message and timer is delayed by this many
+#: ms. The delay is so long that nothing happens on its own. Only the run's steps deliver messages
+#: and fire timers.
 NEVER_MS = 4e8
-#: The time in ms between two steps when a run is replayed. It is arbitrary, because steps that were
-#: found without `Timing` have an order but no times.
+#: The time in ms between two steps when a run from the model checker is replayed. The value is
+#: arbitrary, because a search without `Timing` gives only the order of the steps.
 STEP_MS = 10.0
 
 
@@ -35,10 +36,11 @@ class CheckedState(NamedTuple):
     """A state of the cluster, as the checker passes it to a predicate. Do not modify it.
 
     Attributes:
-        nodes: One dict per actor, node 1 first: node, role, leader, epoch, disk, durable, memory
-            and (running) timers. A crashed node's memory is empty, or None in a Python protocol.
-            With `Timing`, clock readings are relative to now, so 5.0 means in 5 ms on that clock.
-            Readings older than `Timing.horizon_ms` appear as minus that value.
+        nodes: One dict per member or service, starting with node 1. The keys are node, role,
+            leader, epoch, disk, durable, memory and timers (those that are running). A crashed
+            node's memory is empty, or None in a Python protocol. With `Timing`, clock readings are
+            relative to now, so 5.0 means in 5 ms on that clock. A reading older than
+            `Timing.horizon_ms` appears as ``-horizon_ms``.
         messages: One dict per message in flight: from, to, kind and fields.
         partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
     """
@@ -74,9 +76,10 @@ def state_of(cluster: Cluster) -> CheckedState:
 
 @explained
 class ReplayedRun:
-    """A run that is given as a list of steps, such as deliveries, timeouts and crashes.
+    """Base class of runs that consist of steps, such as deliveries, timeouts and crashes.
 
-    The steps are replayed in a cluster in which no message arrives and no timer fires on its own.
+    The steps are replayed in a special cluster. There, a message arrives or a timer fires only when
+    a step says so.
     """
 
     _network = "multiset"
@@ -111,7 +114,10 @@ class ReplayedRun:
         return [reasons[1:] for reasons in self._descriptions()]
 
     def _descriptions(self) -> list[list[str]]:
-        """Returns a list for each step, with its description followed by the node's reasons."""
+        """Returns one list of strings per step.
+
+        The first string describes the step. The others are the reasons that the node gave.
+        """
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
         frame = trace.to_frame()
@@ -136,8 +142,8 @@ class ReplayedRun:
         cluster = self._start()
         events = [cluster.event_count]
         for number, step in enumerate(self.steps[:last]):
-            # Advance the time to this step, unless it starts a node, because all nodes start at
-            # time 0.
+            # Advance the clock to the time of this step. A "start" step is the exception, because
+            # all nodes start at time 0.
             if step["step"] != "start":
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
@@ -146,11 +152,11 @@ class ReplayedRun:
         return cluster, events
 
     def cluster(self, step: int | None = None) -> Cluster:
-        """Returns a cluster after ``step`` steps (by default all), to inspect, undo or continue.
+        """Returns a cluster in the state after ``step`` steps, or after all steps by default.
 
-        Nothing happens on its own in this cluster, so you deliver messages and fire timers
-        yourself. Without `Timing`, only the order of the steps is meaningful. They are placed 10 ms
-        apart so that they can be drawn.
+        You can inspect the cluster, undo events or continue the run. Nothing happens on its own, so
+        you deliver messages and fire timers yourself. Without `Timing`, only the order of the steps
+        is meaningful. The steps are placed 10 ms apart so that they can be drawn.
         """
         total = len(self.steps)
         last = total if step is None else whole_number("step", step, 0, total)
@@ -169,7 +175,7 @@ class ReplayedRun:
 
     @property
     def trace(self) -> Trace:
-        """The whole run as a trace, extended slightly so that the final state is visible."""
+        """The whole run as a `Trace`. It continues briefly, so that plots show the final state."""
         cluster = self.cluster()
         cluster.run_for(STEP_MS if self._tick_ms is None else self._tick_ms)
         return cluster.trace
@@ -179,13 +185,13 @@ class ReplayedRun:
         return self.trace.plot(ax=ax, **options)
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Writes the run as a trace file, which `electionlab run` repeats."""
+        """Writes the run to a trace file. The command `electionlab run` can replay that file."""
         self.trace.save(path)
 
 
 @explained
 class Run(ReplayedRun):
-    """A run that the checker found. You can print it, draw it or replay it up to any step.
+    """A run that the model checker found. You can print it, draw it or replay it up to any step.
 
     Attributes:
         name: The invariant that its last step violates, or the condition that its last state meets.
@@ -253,22 +259,23 @@ class Run(ReplayedRun):
         return self._like(self._protocol, [*self.steps, *steps])
 
     def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
-        """Replays this run with another protocol, for as many steps as possible.
+        """Replays this run's steps with another protocol, until a step is not possible.
 
         If a step's message is not in flight, another message of the same kind on the same link is
-        used. Without `Timing`, a running timer can fire at any moment. With `Timing`, it must fire
-        exactly when it is due, unless it is early or late in this run too. Timers that only the
-        other protocol sets fire before time advances.
+        used. Without `Timing`, a running timer can fire at any moment. With `Timing`, a timer must
+        fire exactly when it is due. It may be early or late only if it is also early or late in
+        this run. If only the other protocol sets a timer, and that timer is due, it fires before
+        time advances.
 
         Returns:
-            The other protocol's run, and a list whose item i is the number of steps in that run
-            which correspond to the first i steps of this run.
+            A pair (run, counts). ``run`` is the other protocol's run. The first i steps of this run
+            correspond to the first ``counts[i]`` steps of ``run``.
         """
         other = copy.copy(self)
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
-        # `_start` chooses a seed that reproduces the random choices of all steps, so it needs the
-        # whole list of steps.
+        # Give this copy the whole list of steps, because `_start` chooses a seed that reproduces
+        # the random choices of all steps.
         begun.steps = self.steps
         here, there = self._start(), begun._start()
         other.states.append(state_of(there))
@@ -309,12 +316,12 @@ class Run(ReplayedRun):
         return run
 
 
-#: How many seeds to try in order to reproduce a run's random choices.
+#: The maximum number of seeds to try when searching for one that reproduces a run's random choices.
 _MAX_SEEDS = 1 << 26
 
 
 def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
-    """Finds a seed with which the nodes make the same random choices as in these steps."""
+    """Finds a seed that makes the simulated nodes repeat the random choices in ``steps``."""
     lives: dict[int, int] = {}
     drawn: dict[int, int] = {}
     draws = []
@@ -392,9 +399,10 @@ def _timer_name(step: Mapping[str, Any]) -> str:
 
 
 def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
-    """Returns when each timer of a running node would expire in a normal simulation.
+    """Returns the time at which each timer would expire in a normal simulation.
 
-    A replay delays every timer by `NEVER_MS`, so that delay is subtracted here.
+    A replay delays every timer by `NEVER_MS`, so that delay is subtracted here. Timers of crashed
+    and paused nodes are omitted.
     """
     nodes = [cluster.node(n) for n in range(1, cluster.actors + 1)]
     return {
@@ -408,7 +416,8 @@ def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
 def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
     """Yields a "fire" step for each timer that is due in ``there`` but not set in ``here``.
 
-    ``here`` replays the original run, and ``there`` replays it with another protocol.
+    ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
+    same steps with another protocol.
     """
     for (node, timer), at_ms in _due_ms(there).items():
         armed = (node, timer) in _due_ms(here)
@@ -417,11 +426,12 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
-    """Whether the cluster ``there`` can take the same "fire" or "tick" step as ``here``.
+    """Whether the timers of ``there`` allow a "fire" or "tick" step from the original run.
 
-    ``here`` replays the original run, and ``there`` replays it with another protocol. A timer may
-    fire in ``there`` if it is due, or due no later than in ``here``. Time may advance only if every
-    timer that is due in ``there`` is also due in ``here``.
+    ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
+    same steps with another protocol. A timer may fire in ``there`` if it is due. It may also fire
+    early, if its deadline in ``there`` is no later than in ``here``. Time may advance (a "tick")
+    only if every timer that is due in ``there`` is also due in ``here``.
     """
     due_here, due_there = _due_ms(here), _due_ms(there)
     late = {timer for timer, at_ms in due_there.items() if at_ms <= there.now}
@@ -456,10 +466,11 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
 
 
 def _fields_match(fields: Any, asked: Any) -> bool:
-    """Whether a message's fields equal those in ``asked``, allowing for older clock readings.
+    """Whether a message's fields match the fields in ``asked``.
 
-    The checker replaces all very old clock readings by a single value. So a float, which is a clock
-    reading, also matches if it is lower than the one in ``asked``.
+    The model checker replaces all very old clock readings by a single value, so the real reading
+    can be lower. Every float here is a clock reading, so it matches if it is at most the value in
+    ``asked``. All other values must be equal.
     """
     if isinstance(asked, Mapping):
         return fields.keys() == asked.keys() and all(
@@ -500,8 +511,8 @@ def take(
         elif kind == "duplicate":
             cluster.duplicate(pending)
         else:
-            # In this network model a message can arrive any number of times, so keep a copy in
-            # flight.
+            # In the "duplicating" network model, a message can arrive any number of times. So keep
+            # a copy in flight.
             if network == "duplicating":
                 cluster.duplicate(pending)
             cluster.deliver(pending)

@@ -1,4 +1,4 @@
-"""Uses the checker to find out which protocols keep a single leader under which faults.
+"""Uses the model checker to find out which protocols stay safe under which faults.
 
 >>> import electionlab as el
 >>> print(el.checker.matrix(["bully"], ["crashes", "pause"], threads=1).cell("bully", "pause").text)
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Condition:
-    """A kind of fault, which is one column of the matrix.
+    """A kind of fault, such as a partition. Each `Condition` is one column of the `Matrix`.
 
     Attributes:
         name: Its identifier.
@@ -81,8 +81,9 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: The checker's time step, or None to check without time. The next two fields give the range of
-    #: message delays when messages are on time and when they may be late.
+    #: The model checker's time step, or None to check without a model of time. With a time step,
+    #: `in_time_ms` is the normal range of message delays. `late_ms` replaces that range if the
+    #: `Condition` allows late messages.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)
@@ -94,7 +95,8 @@ class _Row:
 
 
 AT_A_TIME, PER_EPOCH = "one_leader_at_a_time", "one_leader_per_epoch"
-#: The default limit on the states that are explored for one protocol under one kind of fault.
+#: By default, the model checker explores at most this many states for each combination of a
+#: protocol and a kind of fault.
 MAX_STATES = 600_000
 
 ROWS: dict[str, _Row] = {
@@ -132,7 +134,8 @@ ROWS: dict[str, _Row] = {
     ),
     "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
-        # Ballot 1003 is node 3's first ballot, so this bound lets every node run for election once.
+        # Ballot 1003 is node 3's first ballot, so the bound `epoch=1003` lets each of the three
+        # nodes run for election once.
         protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
     ),
     "viewstamped": _Row(
@@ -157,7 +160,8 @@ class Cell(NamedTuple):
         protocol: The protocol, with its options.
         invariant: The invariant that was checked.
         verdict: "holds", "violated", or "open" if the check was inconclusive.
-        note: The bounds within which it holds, the length of the violation, or why it is open.
+        note: Details of the verdict. For "holds", the bounds of the search. For "violated", the
+            length of the run. For "open", the reason why the check was inconclusive.
         timing: The model of time, or None if messages may take any time.
         result: The checker's full result. ``result.counterexample`` is the violating run.
     """
@@ -173,7 +177,7 @@ class Cell(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The verdict and its note, as shown in the table."""
+        """The verdict with its details, such as "violated: 14 steps"."""
         return f"{self.verdict}: {self.note}"
 
     @property
@@ -225,7 +229,7 @@ class Matrix:
         self.cells = list(cells)
 
     def cell(self, row: str, condition: str) -> Cell:
-        """Returns the cell for a row and a condition.
+        """Returns the result for one protocol (``row``) under one kind of fault (``condition``).
 
         Raises:
             ValueError: There is no such cell.
@@ -243,7 +247,7 @@ class Matrix:
         return iter(self.cells)
 
     def to_frame(self) -> pd.DataFrame:
-        """Returns a DataFrame with one row per cell.
+        """Returns a DataFrame with one row for each combination of protocol and kind of fault.
 
         Returns:
             A table with the columns row, protocol, invariant, condition, verdict, note, steps (of
@@ -274,7 +278,7 @@ class Matrix:
         ])  # fmt: skip
 
     def table(self) -> pd.DataFrame:
-        """Returns a DataFrame with one row per protocol and one column per condition."""
+        """Returns a DataFrame with one row per protocol and one column per kind of fault."""
         require("pandas")
         import pandas as pd
 
@@ -356,8 +360,8 @@ def matrix(
 
     Protocols whose safety depends on time are checked for "one leader at a time" with a model of
     time. These checks use three nodes (for the lease, two and a manager) and short timeouts in
-    whole ticks. The other claims are checked without time, so their results hold for all delays,
-    pauses and clocks.
+    whole ticks. The other protocols and invariants are checked without time, so their results hold
+    for all delays, pauses and clocks.
 
     Args:
         rows: Any of bully, ring, garcia_molina, lease, raft_at_a_time, raft, multi_paxos,
@@ -377,8 +381,8 @@ def matrix(
             for condition in _chosen("conditions", conditions, list(CONDITIONS)):
                 cell = _cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
-                # If the user interrupted the search, return the cells so far. The last cell's note
-                # says that it was stopped.
+                # If the user interrupted the search, return the results so far. The last result
+                # says that its search was stopped.
                 if cell.result.interrupted:
                     return Matrix(cells)
     return Matrix(cells)

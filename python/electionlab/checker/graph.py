@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class GraphState(NamedTuple):
-    """A vertex of a `StateGraph`, which is one reachable state of the cluster.
+    """One reachable state of the cluster, as a vertex of a `StateGraph`.
 
     Attributes:
         state: The state itself.
@@ -40,7 +40,7 @@ class GraphState(NamedTuple):
 
 
 class GraphStep(NamedTuple):
-    """An edge of a `StateGraph`, which is one step from a state to the next.
+    """One step from a state to the next, as an edge of a `StateGraph`.
 
     Attributes:
         source: The index of the state before the step.
@@ -124,7 +124,7 @@ class StateGraph:
         return f"<StateGraph {whole} {len(self.states)} states, {len(self.steps)} steps>"
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws the graph, colouring states by their number of leaders; see `plot_state_graph`."""
+        """Draws the graph with `plot_state_graph`. A state's colour shows its number of leaders."""
         from electionlab.checker.plot import plot_state_graph
 
         return plot_state_graph(self, ax=ax, **options)
@@ -135,7 +135,7 @@ class StateGraph:
         return svg(self.plot())
 
     def to_dot(self) -> str:
-        """Returns the graph in Graphviz's DOT language, coloured in the same way as by `plot`."""
+        """Returns the graph in Graphviz's DOT language, with the same colours as `plot` uses."""
         shapes = ("ellipse", "hexagon", "diamond")
         colours = ("#8CCBF0", "#0072B2", "#E69F00")
         lines = ["digraph states {", "  rankdir=LR;", '  node [style=filled, color="#000000"];']

@@ -1,4 +1,4 @@
-"""Plots a small state graph, with states ordered by depth and steps as arrows."""
+"""Plots a small state graph, with one column per search depth and one arrow per step."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.checker.graph import StateGraph
 
-#: How to draw a state in which no node, one node, or several nodes act as leader. Each entry holds
-#: the fill colour, the marker shape, the legend text and the text colour.
+#: The styles for a state with no leader, with one leader, and with several leaders. Each entry is
+#: (fill colour, marker shape, legend text, text colour).
 STATE_STYLES: tuple[tuple[str, str, str, str], ...] = (
     (style.ROLES["follower"].colour, "o", "nobody leads", style.BLACK),
     (style.ROLES["leader"].colour, "h", "one leads", "#FFFFFF"),
     ("#E69F00", "D", "two or more lead", style.BLACK),
 )
-# By default, arrows are labelled only if the graph has at most this many steps.
+# By default, the arrows are labelled only if the graph has at most this many edges.
 _LABELLED = 70
-# States are numbered only if the graph has at most this many.
+# The states are labelled with their numbers only if the graph has at most this many states.
 _NUMBERED = 150
 
 
@@ -44,10 +44,11 @@ def plot_state_graph(
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """Draws states in columns by their distance from the start, and steps as arrows.
+    """Draws a state graph. States at the same distance from the start share a column.
 
-    Colour and shape show how many nodes act as leader. A red rim marks a state that violates an
-    invariant, and a red arrow marks a step that does. Three dots mark a state with further steps.
+    Arrows show the steps between states. Colour and shape show how many nodes act as leader. A red
+    rim marks a state that violates an invariant, and a red arrow marks a step that violates one.
+    Three dots mark a state whose next steps are not all drawn.
 
     Args:
         graph: What `electionlab.checker.state_graph` returned.
@@ -101,8 +102,8 @@ def _message(graph: StateGraph) -> str:
 def layered(graph: StateGraph) -> list[tuple[float, float]]:
     """Returns the (x, y) position at which to draw each state.
 
-    x is the state's distance from the start. y is chosen to be close to the y of the states that it
-    is connected to.
+    x is the state's distance from the initial state. y is chosen so that connected states are close
+    to each other.
     """
     layers: list[list[int]] = [[] for _ in range(max(s.depth for s in graph.states) + 1)]
     for number, state in enumerate(graph.states):

@@ -1,4 +1,6 @@
-"""Explores every order of events within bounds, to find the shortest run that breaks an invariant.
+"""The model checker's search, which tries every order of events within given bounds.
+
+It finds the shortest run that breaks an invariant.
 
 >>> import electionlab as el
 >>> result = el.check(el.Raft(nodes=3), bounds=el.checker.Bounds(epoch=1, copies=1))
@@ -67,7 +69,8 @@ class Budget:
 class Bounds:
     """Limits on a search. None means no limit.
 
-    The result lists the bounds that cut the search short. By default only memory is limited.
+    By default only memory is limited. `CheckResult.bounds_hit` lists the limits that cut a search
+    short.
 
     Attributes:
         epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
@@ -127,7 +130,7 @@ class Timing:
 
 @explained
 class CheckError(RuntimeError):
-    """A handler or a predicate failed while the checker ran it.
+    """Raised if a protocol's handler or a user's predicate fails during model checking.
 
     Attributes:
         result: The results up to the failure.
@@ -147,7 +150,7 @@ StepPredicate = Callable[[CheckedState, CheckedState], bool]
 
 @explained
 class CheckResult:
-    """The result of `check`.
+    """The result of `check`, with the violations that it found and statistics of the search.
 
     Attributes:
         protocol: The protocol that was checked.
@@ -158,7 +161,7 @@ class CheckResult:
         transitions: The number of steps that were possible in these states.
         terminal: The number of states with no possible step.
         with_leader: The number of states in which a node acts as leader.
-        depth: The number of steps to the last new state.
+        depth: The number of steps from the start to the last new state that was found.
         levels: The number of new states at each distance from the start.
         exhausted: Whether every state within the bounds was explored.
         bounds_hit: The bounds that cut the search short: "epoch", "depth", "messages", "copies",
@@ -226,7 +229,7 @@ class CheckResult:
         return self.__dict__ | {"_report": None}
 
     def graph(self, limit: int = 60) -> StateGraph:
-        """Returns a graph of the states nearest to the start, for drawing.
+        """Returns a graph of the ``limit`` states that are closest to the initial state.
 
         Args:
             limit: The maximum number of states, from 1 to 100,000.
@@ -256,7 +259,10 @@ class CheckResult:
 
     @property
     def proved(self) -> bool:
-        """Whether all reachable states were explored, with no bound hit and no violation found."""
+        """Whether the search explored every reachable state and found no violation.
+
+        It is always false if the search hit a bound.
+        """
         return self.exhausted and not self.bounds_hit and not self.violated
 
     @property
@@ -337,7 +343,7 @@ def _named(
 
 
 def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
-    """Wraps a user's predicate so that the engine can call it with raw states.
+    """Wraps a user's predicate, so that the engine can pass each state as a plain tuple.
 
     The wrapper raises `ValueError` if the predicate returns anything but a boolean.
     """
@@ -380,7 +386,10 @@ def _request(
     initial_leader: int | None,
     options: OptionsByNode | None,
 ) -> dict[str, Any]:
-    """Validates the arguments that all kinds of check share, and converts them for the engine."""
+    """Validates the arguments that `check` and `check_eventually` share.
+
+    Returns them as a dict for the engine.
+    """
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(3)")
     for name, value, kind in (
@@ -518,9 +527,9 @@ def check(
     """Checks a protocol's invariants under every order of events, within bounds.
 
     The checker runs the same protocol code as the simulator. By default it ignores time, so a
-    message may arrive and a running timer may fire at any moment. So an invariant that passes the
-    check holds for all delays and timeouts. A protocol whose safety depends on time will fail the
-    check unless you pass ``timing``.
+    message may arrive and a running timer may fire at any moment. An invariant that passes the
+    check therefore holds for all delays and timeouts. A protocol whose safety depends on time will
+    fail the check unless you pass ``timing``.
 
     Args:
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
@@ -670,15 +679,15 @@ class EventualResult:
         return self.exhausted and not self.bounds_hit and not self.violated
 
     def __getstate__(self) -> dict[str, Any]:
-        # Leave out `_unrolled`, because it is a method of the engine's report, which cannot be
-        # pickled.
+        # Leave out `_unrolled`. It is a bound method of the engine's report, and that report cannot
+        # be pickled.
         return self.__dict__ | {"_unrolled": None}
 
     def __repr__(self) -> str:
         return f"<EventualResult {self.verdict}, {self.states} states>"
 
     def run(self, rounds: int = 1) -> Run:
-        """Returns the counterexample, which is `prefix` followed by ``rounds`` rounds of `cycle`.
+        """Returns the counterexample: the steps of `prefix`, then `cycle` ``rounds`` times.
 
         Raises:
             ValueError: No such run was found, or `rounds` is out of range.
@@ -738,14 +747,14 @@ def check_eventually(
 ) -> EventualResult:
     """Checks whether every fair run eventually reaches a goal.
 
-    A run is fair if no event that stays possible is postponed forever. So messages eventually
-    arrive, timers fire, time passes, and pauses and partitions end. Faults, restarts and commands
-    do not have to happen.
+    A run is fair if no event that stays possible is postponed forever. In a fair run, messages
+    eventually arrive, timers fire, time passes, and pauses and partitions end. Faults, restarts and
+    commands do not have to happen.
 
-    If the protocol declares its epoch fields (Raft's terms, the rounds of Paxos ballots), states
-    count as equal when all their epochs differ by the same amount. This lets the checker find
-    cycles in which every round uses new epochs. It verifies such a cycle by repeating it three
-    times with the actual epochs.
+    A protocol can declare which of its fields hold epochs, such as Raft's terms or the rounds of
+    Paxos ballots. Two states then count as equal if adding a constant to all epochs turns one into
+    the other. This lets the checker find cycles in which every round uses new epochs. The checker
+    verifies such a cycle by repeating it three times with the actual epochs.
 
     Args:
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
@@ -785,7 +794,7 @@ def state_graph(
     limit: int = 60,
     **options: Any,
 ) -> StateGraph:
-    """Returns a graph of the states nearest to the start, for drawing.
+    """Returns a graph of the ``limit`` states that are closest to the initial state.
 
     Args:
         protocol: The protocol to explore, such as `LeLann(nodes=2)` or a `UserProtocol`.
@@ -804,8 +813,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # The progress callback stops the search immediately, because `graph` explores the states itself
-    # and needs only the search's settings.
+    # Call `check` only to set up the search, and stop it immediately through the progress callback.
+    # `graph` then explores the states itself.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(max_states)
 

@@ -1,4 +1,4 @@
-"""Shortens a run that breaks an invariant, by delta debugging its faults and schedule.
+"""Shortens a run that breaks an invariant, using delta debugging to remove needless steps.
 
 >>> import electionlab as el
 >>> cluster = el.Cluster(el.Bully(nodes=3), one_leader_at_a_time=True, seed=1)
@@ -22,8 +22,9 @@ from electionlab.traces.trace import Trace
 
 Step = dict[str, Any]
 
-#: These actions do not become steps when a run is shrunk. Either their effect is already a step of
-#: its own (a timer that fires), or they change only timing, which a replay ignores.
+#: The kinds of action that are left out when a run is converted to steps for shrinking. A "fire"
+#: action is left out because the firing timer already becomes a step. The other actions change only
+#: timing, which the replay ignores.
 _OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
@@ -60,9 +61,10 @@ class ShrunkRun(ReplayedRun):
 
 
 def _by_hand(original: Cluster, *, record: bool) -> Cluster:
-    """Returns a new cluster like ``original`` at its start, for replaying steps one by one.
+    """Returns a new cluster with the protocol of ``original``, for replaying steps one by one.
 
-    In the new cluster, no message arrives and no timer fires unless a step triggers it.
+    All nodes of the new cluster have just started. A message arrives or a timer fires only when a
+    step says so.
     """
     config = dict(original.config)
     never = network.Network(one_way_delay_ms=NEVER_MS)
@@ -83,13 +85,13 @@ def _by_hand(original: Cluster, *, record: bool) -> Cluster:
 
 
 def _steps_of(cluster: Cluster) -> list[Step]:
-    """Converts a run's deliveries, timeouts and actions to steps that can be replayed singly.
+    """Converts a run's deliveries, timeouts and actions to steps that can be replayed one by one.
 
     Link faults are omitted, because a lost message is simply never delivered in the replay.
     """
     trace = cluster.trace
     steps: list[Step] = []
-    # The nodes that are down and have lost their disks, so they will restart with empty ones.
+    # The crashed nodes that have lost their disks. These nodes will restart with an empty disk.
     empty: set[int] = set()
     for number in range(len(trace)):
         row = trace.row(number)
@@ -116,7 +118,7 @@ def _steps_of(cluster: Cluster) -> list[Step]:
 
 
 def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
-    """Converts an action to a step. Returns None for an action that a replay omits."""
+    """Converts an action to a replayable step. Returns None if the replay does not need it."""
     kind, node = done["action"], done["node"]
     if kind == "restart":
         lost = node in empty or done.get("lose_disk", False)
@@ -148,9 +150,10 @@ class _Trials:
         return any(v["invariant"] == self._invariant for v in cluster.violations)
 
     def violating(self, steps: Sequence[Step]) -> list[Step] | None:
-        """Replays the steps, and returns those that were taken up to the first violation.
+        """Replays the steps until the invariant is violated, and returns the steps taken.
 
-        Returns None if no violation occurs. A step that is not possible at its turn is skipped.
+        Returns None if no violation occurs. If a step is not possible when its turn comes, it is
+        skipped.
         """
         self.count += 1
         cluster = self._start.fork()
@@ -169,7 +172,7 @@ class _Trials:
 
 
 def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> list[T]:
-    """Shortens a failing list of steps until removing any single step makes the failure vanish.
+    """Removes steps from a failing list until every remaining step is needed for the failure.
 
     This is Zeller and Hildebrandt's delta debugging algorithm, ddmin.
 
@@ -206,12 +209,12 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
 
 
 def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
-    """Reduces a failing list of steps until no single step can be removed."""
+    """Returns a sublist of ``steps`` that still fails and from which no step can be removed."""
     return _ddmin(list(steps), lambda some: list(some) if fails(some) else None)
 
 
 def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
-    """Returns the number of the first event after which ``holds`` is false, or None."""
+    """Returns the number of the first event after which ``holds(cluster)`` is false, or None."""
     past = cluster.fork()
     for event in range(cluster.actors, cluster.event_count + 1):
         past.seek(event)
@@ -222,7 +225,7 @@ def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
 
 @explained
 def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
-    """Reduces a run that breaks an invariant to a minimal one, by delta debugging.
+    """Uses delta debugging to reduce a run that breaks an invariant to a minimal run.
 
     The events at the nodes (deliveries, timers, crashes, restarts, pauses, commands and manual
     changes) become a list of steps. Subsets of the list are replayed in a fresh cluster, each step

@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 
     from electionlab.debugger.widget import Debugger
 
-# Engine methods that `Cluster` uses internally. `dir()` hides them from users.
+# The methods that `Cluster` inherits from the C++ engine for internal use. `Cluster.__dir__` hides
+# them from users.
 _ENGINE_METHODS = {
     "failovers", "faults", "forked", "journal", "leader_id", "measures", "node_fields", "now_ns",
     "peek_trace", "pending_events", "python_state", "replay", "run_engine", "settle_step",
@@ -101,7 +102,7 @@ def make_config(
 
 
 def _state(name: str, text: str) -> Any:
-    """Exposes one of the engine's methods as a property."""
+    """Returns a property that calls the engine's method ``name`` and has the docstring ``text``."""
     ask = getattr(_core.Cluster, name)
     return property(ask, doc=text)
 
@@ -323,7 +324,8 @@ class Cluster(Interventions, _core.Cluster):
 
         Args:
             within_ms: The maximum simulated time from now.
-            agreed: Also wait until every live node follows it and no other node acts as leader.
+            agreed: Also wait until every live node follows that leader and no other node acts as
+                leader.
             max_events: The maximum number of events.
 
         Returns:
@@ -403,10 +405,10 @@ class Cluster(Interventions, _core.Cluster):
         self.seek(self.event_count - whole_number("events", events, 0, self.event_count))
 
     def seek(self, event: SupportsInt | SupportsIndex) -> None:
-        """Goes to the state right after an event of this run, backwards or forwards.
+        """Moves the cluster backwards or forwards to the state right after the given event.
 
-        You can return to undone events until you change the course of the run. Callbacks that were
-        registered with `observe` are not called.
+        Undone events stay available until you make the run continue differently. Callbacks that
+        were registered with `observe` are not called.
 
         Args:
             event: The event's number, as in ``Event.step``; 0 is the start.
@@ -423,7 +425,8 @@ class Cluster(Interventions, _core.Cluster):
             action: An action or an entry of `pending` to preview instead of the next event.
 
         Returns:
-            The trace rows of that step as lines of text. Empty if no events are left.
+            The trace rows that the event would produce, as lines of text. Empty if no events are
+            left.
 
         Raises:
             ValueError: The action is invalid (see `act`), or the entry of `pending` cannot happen
@@ -467,8 +470,8 @@ class Cluster(Interventions, _core.Cluster):
     ) -> Self:
         """Creates a cluster by replaying a recorded run.
 
-        ``watch`` is called periodically with the cluster, and may raise an exception to stop the
-        replay.
+        The callback ``watch`` is called periodically with the cluster. It may raise an exception to
+        stop the replay.
         """
         asked = recipe["protocol"]
         if asked["in_python"]:
@@ -476,8 +479,8 @@ class Cluster(Interventions, _core.Cluster):
         else:
             fits = protocol is None or isinstance(protocol, Protocol)
             if asked.get("library") and asked["name"] not in PROTOCOLS:
-                # Never load the library automatically, because an untrusted trace file must not be
-                # able to run code.
+                # Do not load the protocol's shared library automatically, because an untrusted
+                # trace file could then run code.
                 raise ValueError(
                     f"the run used protocol {asked['name']!r} from {asked['library']!r}: load "
                     "that library first, with electionlab.protocols.load_protocol or "
@@ -558,7 +561,7 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def trace(self) -> Trace:
-        """A snapshot of the run so far. It does not change when the cluster keeps running.
+        """A `Trace` of the run so far. It is a snapshot, so later events do not change it.
 
         Raises:
             ValueError: The run is not recorded.
@@ -582,9 +585,9 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def metrics(self) -> Metrics:
-        """The run's statistics, such as message counts and failover times, and its seed.
+        """The run's seed and statistics, such as message counts and failover times.
 
-        docs/reference/measures.md defines each of them.
+        docs/reference/measures.md defines each statistic.
         """
         return Metrics(
             {"seed": self.seed}
@@ -597,10 +600,11 @@ class Cluster(Interventions, _core.Cluster):
         """The state of the `Resource` that leaders write to, or None if the cluster has none.
 
         ``accepted`` counts accepted writes, and ``refused`` counts refused writes and takeovers.
-        Among the accepted writes, ``stale`` counts those from a leader that had been replaced,
-        ``repeated`` those for a job already done under another leadership, and ``lower_tokens``
-        those with a lower fencing token than an earlier one. The other entries are ``fencing``,
-        ``next_job``, ``takeovers``, ``owner`` and ``highest_token``.
+        Three entries count particular accepted writes. ``stale`` counts writes from a leader that
+        had been replaced. ``repeated`` counts writes for a job that was already done under another
+        leadership. ``lower_tokens`` counts writes with a lower fencing token than an earlier write.
+        The other entries are ``fencing``, ``next_job``, ``takeovers``, ``owner`` and
+        ``highest_token``.
         """
         node = self.node(self.actors)
         if node.kind != "resource":
@@ -612,15 +616,18 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def fault_report(self) -> Metrics:
-        """How often each kind of fault was requested and took effect, along with the seed."""
+        """How often each kind of fault was requested, and how often it took effect.
+
+        The report also includes the run's seed.
+        """
         return Metrics({"seed": self.seed} | self.faults())
 
     def observe(self, observer: Callable[[Event], Any]) -> Callable[[], None]:
-        """Calls a function after every event from now on, including your own actions.
+        """Registers a callback that is called after every event, including your own actions.
 
-        The observer may inspect the cluster and act on it, but must not rewind it during a run. It
-        is not called for `undo` or `seek`. If it raises an exception, the run stops after the event
-        that it saw.
+        The callback may inspect the cluster and act on it, but must not rewind it during a run. The
+        callback is not called for `undo` or `seek`. If the callback raises an exception, the run
+        stops after the current event.
 
         Returns:
             A function that removes the observer.
@@ -656,7 +663,10 @@ class Cluster(Interventions, _core.Cluster):
         )
 
     def _repr_html_(self) -> str:
-        """Renders the cluster for a notebook, as a ring (if it is small enough) and a table."""
+        """Renders the cluster for a notebook, as a ring diagram and a table of the nodes.
+
+        The diagram is omitted if the cluster is too large.
+        """
         rows = []
         for node in self.nodes:
             cells = (node.node, node.kind, node.role, node.leader or "", node.epoch or "")
@@ -683,8 +693,8 @@ class Cluster(Interventions, _core.Cluster):
     ) -> Debugger:
         """Shows the cluster in a notebook widget, where you can watch it and inject faults.
 
-        The simple view plays the run without changing the cluster until you click a node. "More"
-        opens the full debugger, which acts directly on this cluster.
+        The widget's simple view plays the run, and changes the cluster only when you click a node.
+        The button "More" opens the full debugger, which acts directly on this cluster.
 
         Args:
             positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.

@@ -31,7 +31,7 @@ def _as_method(
 
 @explained
 class Interventions:
-    """The methods of `electionlab.Cluster` that each perform one `Action`."""
+    """A base class that gives `electionlab.Cluster` one method per action, such as ``crash``."""
 
     if TYPE_CHECKING:
 
@@ -66,7 +66,7 @@ class Interventions:
     when = _as_method(actions.when)
 
     def partition(self, *groups: actions.NodesLike) -> Event:
-        """Cuts every link between nodes of different groups. A node in no group keeps its links."""
+        """Cuts every link between different groups. A node that is in no group keeps its links."""
         if not groups:
             raise ValueError("groups=(): must be two or more groups with nodes in each")
         return self.act(actions.partition(*groups))

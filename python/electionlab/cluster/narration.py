@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.traces.trace import Trace
 
-# Messages and timers whose names start with one of these prefixes count as routine. By default,
-# they are shown only when they change something.
+# A message or timer counts as routine if its name starts with one of these prefixes. By default,
+# `narrate` hides a routine event unless the event changes something.
 _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
-# A step counts as routine, and can be hidden, only if all its rows are of these kinds. A row of any
-# other kind means that something changed.
+# An event can be hidden as routine only if all its trace rows have one of these kinds. A trace row
+# of any other kind means that the event changed something.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 
@@ -31,7 +31,9 @@ def narrate(
     routine: bool = False,
     from_step: int = 0,
 ) -> Iterator[str]:
-    """Describes a run. Below each event, indented lines say what the node does and why.
+    """Yields a description of a run as lines of text.
+
+    Below each event, indented lines say what the node does and why.
 
     Args:
         trace: The run.
@@ -58,7 +60,8 @@ def narrate(
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
         for line in _merge_sends(trace, rows, lines):
-            # An indented line repeats the time of the event above it, so blank that time out.
+            # An indented line has the same time as the event above it, so replace the time with
+            # spaces.
             detail = _DETAIL.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
@@ -87,7 +90,10 @@ def _is_follower(trace: Trace, row: int) -> bool:
 
 
 def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterator[str]:
-    """Yields the lines of these rows, and merges those that send one message to several nodes."""
+    """Yields the text line of each given trace row.
+
+    Consecutive rows that send the same message to several nodes are merged into one line.
+    """
     columns, send = trace.columns, trace.row_kinds.index("send")
 
     def message(row: int) -> object:
@@ -128,12 +134,12 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
 
 
 def failed(outcome: Mapping[str, Any]) -> bool:
-    """Whether a run ended without a leader or broke an invariant."""
+    """Whether a run failed, meaning that it ended without a leader or broke an invariant."""
     return outcome["leader"] is None or bool(outcome["violations"])
 
 
 def outcome_lines(cluster: Cluster) -> list[str]:
-    """Describes the outcome of a run in sentences."""
+    """Returns lines of text that say who leads, who follows, and which invariants broke."""
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
     word = epoch_word(cluster.protocol.name)

@@ -29,7 +29,9 @@ class Leader:
 @explained
 @dataclasses.dataclass(frozen=True)
 class NoLeader:
-    """The outcome when no leader is elected or agreed on. It counts as false in an ``if``.
+    """The outcome of a failed election. It counts as false in an ``if`` statement.
+
+    Either no leader was elected, or the nodes did not agree on the leader.
 
     Attributes:
         reason: An explanation.
@@ -111,9 +113,9 @@ class Node:
 
 
 class Metrics(Named[Any]):
-    """A run's statistics by name. A name ends in its unit, as in ``no_leader_ms``.
+    """A dict of a run's statistics. Names end in their unit, as in ``no_leader_ms``.
 
-    docs/reference/measures.md defines each of them.
+    docs/reference/measures.md defines each statistic.
     """
 
     kind = "measure"

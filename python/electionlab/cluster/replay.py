@@ -1,4 +1,4 @@
-"""Loads trace files by replaying the run and comparing every row."""
+"""Loads a trace file by replaying its run and comparing the result with the file's rows."""
 
 from __future__ import annotations
 
@@ -44,10 +44,11 @@ def load_cluster(
 def replayed(
     file: TraceFile, *, protocol: Any = None, cluster_type: type[Cluster] = Cluster
 ) -> Cluster:
-    """Replays a file's run and returns the cluster. The arguments are those of `load_cluster`.
+    """Replays the run in a trace file and returns the cluster. See `load_cluster` for arguments.
 
     The replayed rows are compared with the file while the replay is still running. A forged file is
-    therefore rejected early, before it causes much more work than a real file of its size.
+    therefore rejected early, so it cannot cause much more work than a genuine file of the same
+    size.
     """
     recipe = _recipe(file)
     limit = ReplayLimit(len(file.rows))
@@ -67,7 +68,7 @@ def replayed(
 
 
 def _recipe(file: TraceFile) -> dict[str, Any]:
-    """Validates the header, and returns the entries that a replay needs."""
+    """Validates a trace file's header, and returns the entries that a replay needs."""
     header, name = file.header, file.name
     if "observed" in header:
         raise TraceError(f"{name}: a trace of real servers cannot be replayed")
@@ -84,14 +85,15 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
     rows = file.rows.count(b"\n")
     if rows != header["rows"]:
         raise TraceError(f"{name}: altered: {rows} rows instead of {header['rows']}")
-    # Every event produces at least one row, so a valid file cannot have more events than rows.
+    # Every event produces at least one trace row, so a valid file cannot have more events than
+    # rows.
     if header["events"] > rows:
         raise TraceError(f"{name}: altered: {header['events']} events in {rows} rows")
     return {k: header[k] for k in ("protocol", "config", "journal", "events", "end_ns")}
 
 
 class _Comparison:
-    """Compares the rows of a running replay with those of the file."""
+    """Checks that a replay produces the same trace rows as the file that is being loaded."""
 
     def __init__(self, file: TraceFile, limit: ReplayLimit) -> None:
         self._file = file
@@ -101,9 +103,10 @@ class _Comparison:
         self._limit = limit
 
     def poll(self, cluster: Cluster) -> None:
-        """Checks the replay's limits, and occasionally compares its new rows with the file.
+        """Enforces the CPU and memory limits, and sometimes compares new rows with the file.
 
-        The comparisons become rarer as the run grows, because each one copies the whole trace.
+        The comparisons become rarer as the run grows, because each comparison copies the whole
+        trace.
         """
         self._limit.check()
         if cluster.event_count >= self._next_comparison:

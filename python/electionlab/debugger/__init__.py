@@ -1,7 +1,8 @@
 """The debugger, in which you step through a run, inject faults and go back in time.
 
 `electionlab.Cluster.debug` shows a Jupyter widget that drives the cluster itself.
-`electionlab.Trace.to_html` saves the same page with the engine inside, so it needs no Python.
+`electionlab.Trace.to_html` saves the same debugger as an HTML file. That file includes the engine,
+so it needs no Python.
 """
 
 from __future__ import annotations
@@ -80,8 +81,8 @@ def write_stories(
 ) -> None:
     """Writes one HTML page that plays several runs as chapters.
 
-    ``stories`` maps each chapter's title to its trace and its captions. The captions map a sentence
-    to the number of the event at which it is shown.
+    ``stories`` maps each chapter's title to a pair (trace, captions). ``captions`` maps the text of
+    each caption to the number of the event at which the caption appears.
     """
     chapters = [
         Session(trace.replay(), bookmarks=sentences).saved(chapter)

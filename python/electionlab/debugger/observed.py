@@ -1,7 +1,8 @@
 """Prepares a trace of a real system for display in a standalone HTML page.
 
-The engine cannot replay such a trace, so the states that the page shows are built from its rows.
-The format is that of the session's "record" request (see `Recording` in web/sources.js).
+The engine cannot replay such a trace, so this module builds the cluster's states from the trace
+rows. The output has the same format as a debugger session's reply to the request "record" (see
+`Recording` in web/sources.js).
 """
 
 from __future__ import annotations

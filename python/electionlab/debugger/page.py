@@ -1,4 +1,4 @@
-"""Builds a standalone HTML page with the debugger, its runs and the WebAssembly engine."""
+"""Builds a standalone HTML page that holds the debugger, some runs and the WebAssembly engine."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ from electionlab.traces.trace import Trace
 FOLDER = Path(__file__).parent / "web"
 #: The simulation engine, compiled to WebAssembly by ``nox -s wasm``.
 ENGINE = FOLDER / "engine.wasm.gz"
-#: These files are joined, in this order, into the page's JavaScript module.
+#: The names of the JavaScript source files. They are concatenated in this order to form the page's
+#: script.
 SCRIPTS = (
     "elements", "sources", "cells", "animation", "sentences", "simple_ring", "simple",
     "signs", "ring", "space_time", "log", "inspector", "service", "beside", "menus", "page",
@@ -33,7 +34,7 @@ View = Literal["simple", "full"]
 
 @dataclasses.dataclass(frozen=True)
 class SavedRun:
-    """The data that a saved page holds for one run.
+    """The data that a standalone HTML page stores for one run.
 
     Attributes:
         title: Shown above the caption.
@@ -50,7 +51,10 @@ class SavedRun:
 
     @property
     def why_replay(self) -> str:
-        """Why the page can only play this run back and not continue it, or "" if it can do both."""
+        """The reason why the HTML page cannot continue this run beyond its recording.
+
+        It is "" if the page can continue the run.
+        """
         protocol = self.trace.recipe["protocol"]
         if "observed" in self.trace.recipe:
             return "it shows a real system"
@@ -83,7 +87,7 @@ def name_of(trace: Trace) -> str:
 
 
 def appearance_of(messages: Sequence[str]) -> dict[str, Any]:
-    """The colours of roles, terms and message kinds, which are the same as in the plots."""
+    """Returns the colours of roles, terms and message kinds. The plots use the same colours."""
     return {
         "messages": [
             {"name": name, "colour": kind.colour, "routine": kind.marker in ("o", "d")}
@@ -101,8 +105,9 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
     """
     live = not all(run.why_replay for run in runs)
     blocks = "".join(map(_run_block, runs)) + (_engine_blocks() if live else "")
-    # The Content Security Policy allows only this script and this style sheet, whatever the data
-    # contain. 'wasm-unsafe-eval' lets that script compile WebAssembly. It does not allow eval().
+    # The Content Security Policy allows only this script and this style sheet, so a malicious trace
+    # cannot inject code. 'wasm-unsafe-eval' lets the script compile WebAssembly, but it does not
+    # allow eval().
     code, css = script() + "\nstartPage(document);\n", style()
     scripts = f"'{_digest(code)}'" + (" 'wasm-unsafe-eval'" if live else "")
     policy = (
@@ -121,14 +126,16 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
 
 
 def _run_block(run: SavedRun) -> str:
-    # Leave out the checksum line, because the page computes the checksum when it saves a trace.
+    # Leave out the trace's checksum line, because the HTML page computes the checksum itself when
+    # the reader saves a trace.
     *lines, _checksum = run.trace.file_lines()
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
     return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
 
 
 def _engine_blocks() -> str:
-    # Include the colours of every protocol, because the reader may open any trace file.
+    # Include the colours of every protocol, because the reader may open a trace of any protocol in
+    # the page.
     appearances = {
         protocol["name"]: appearance_of([message["name"] for message in protocol["messages"]])
         for protocol in (*_core.catalog(), *_core.catalog_with_workload())
@@ -152,7 +159,7 @@ def _digest(text: str) -> str:
 
 
 def write_page(target: Path, text: str) -> None:
-    """Writes a page; an existing file is replaced atomically."""
+    """Writes an HTML page to ``target``. An existing file is replaced atomically."""
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".page-") as folder:
         part = Path(folder, "part")
         part.write_text(text, encoding="utf-8", newline="\n")

@@ -1,7 +1,7 @@
-"""The Python side of a debugger session, which answers requests from the browser.
+"""The Python side of a debugger session. It answers requests from the browser.
 
-The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a saved page run the
-same code. This module checks the arguments, and adds colours and the export of files.
+The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a standalone HTML page
+run the same code. This module only validates the arguments, supplies the colours and exports files.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Positions = Mapping[int, tuple[float, float]]
 
 
 class Session:
-    """Answers the requests of the debugger's web page, and holds the branches of the run.
+    """A debugging session, which answers the web page's requests and holds the run's branches.
 
     A branch is one alternative history of the run, with its own `Cluster`.
 
@@ -71,7 +71,7 @@ class Session:
 
     @property
     def cluster(self) -> Cluster:
-        """The cluster of the branch on screen."""
+        """The cluster of the branch (alternative history) that the debugger currently shows."""
         return self.branches[self.current]
 
     @property
@@ -126,7 +126,7 @@ class Session:
 
 
 def checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
-    """Validates node positions and converts them to the page's format. Raises ValueError."""
+    """Converts node positions to the web page's format. Raises ValueError if they are invalid."""
     if positions is None:
         return None
     if not isinstance(positions, Mapping):
@@ -145,7 +145,7 @@ def checked_positions(positions: Positions | None, actors: int) -> dict[str, lis
 
 
 def checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[dict[str, Any]]:
-    """Validates bookmarks and converts them to the page's format. Raises ValueError."""
+    """Converts bookmarks to the web page's format. Raises ValueError if they are invalid."""
     if bookmarks is None:
         return []
     if not isinstance(bookmarks, Mapping):

@@ -1,4 +1,4 @@
-"""The debugger as a Jupyter widget. It passes messages between the page and a session."""
+"""The debugger as a Jupyter widget. It relays messages between the browser and a `Session`."""
 
 from __future__ import annotations
 
@@ -46,11 +46,14 @@ class Debugger(anywidget.AnyWidget):
 
     @property
     def cluster(self) -> Cluster:
-        """The cluster of the branch on screen."""
+        """The cluster of the branch (alternative history) that the debugger currently shows."""
         return self.session.cluster
 
     @property
     def bookmarks(self) -> dict[str, int]:
-        """The shown run's bookmarks, as `Cluster.debug` and `Trace.to_html` accept them."""
+        """The bookmarks of the displayed run, as a dict from label to event number.
+
+        You can pass this dict to `Cluster.debug` or `Trace.to_html`.
+        """
         session = self.session
         return {m["label"]: m["event"] for m in session.bookmarks if m["branch"] == session.current}

@@ -1,4 +1,4 @@
-"""The environment of a cluster: its links, its machines, and the resource that leaders write to.
+"""Settings for a cluster's links, its machines, and the shared resource that leaders write to.
 
 All classes are immutable values with keyword arguments and times in ms. The engine validates them.
 """
@@ -16,7 +16,10 @@ from electionlab.delays import Delay, DelayLike
 
 
 def plain(value: Any) -> Any:
-    """Converts a setting to the engine's dicts and lists, omitting fields that are None."""
+    """Converts a setting such as a `Link` to plain dicts and lists for the engine.
+
+    Dataclass fields that are None are omitted.
+    """
     if isinstance(value, (int, float, str)):
         return value
     if isinstance(value, Delay):
@@ -43,8 +46,8 @@ class Resource:
     """A shared resource that leaders write to, such as storage, a job queue or a log.
 
     The resource is simulated as an extra node, which has the highest number. Each new leader first
-    asks to take the resource over. It then works through the jobs one at a time, and writes each
-    result to the resource.
+    asks to take the resource over. The leader then works through the jobs one at a time, and writes
+    each result to the resource.
 
     Attributes:
         fencing: How the resource rejects stale leaders. With "none" it accepts everything. With
@@ -113,7 +116,8 @@ class Link:
         _core.check_link(plain(self))
 
 
-#: One end of a link in `Network.links`: a node, a service name, or a tuple of these.
+#: The sender or receiver in a key of `Network.links`. It is a node number, a service name, or a
+#: tuple of these.
 LinkEnd = int | str | tuple[int | str, ...]
 
 

@@ -1,4 +1,4 @@
-"""Quorum systems, which define the sets of nodes that can make a decision in a protocol."""
+"""Quorum systems, which define the sets of nodes that are large enough to make a decision."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from electionlab._util.call_errors import explained
 class Quorum:
     """Defines which sets of nodes can make a decision. Create one with a class method.
 
-    Any two quorums must share a node, because otherwise they could decide differently. The engine
-    rejects a definition that breaks this rule. Pass ``unsafe=True`` to see what goes wrong.
+    Any two quorums must share a node, because otherwise two quorums could make conflicting
+    decisions. The engine rejects a definition that breaks this rule. Pass ``unsafe=True`` to see
+    what goes wrong.
 
     Attributes:
         spec: The definition as the engine reads it, such as ``{"weights": [2, 1, 1]}``.

@@ -1,4 +1,4 @@
-"""Protocols written in Python, which the engine runs like its built-in ones.
+"""Lets you write a protocol in Python. The engine runs it like a built-in protocol.
 
 An event takes about a hundred times as long as with a built-in protocol. Stepping, faults, traces,
 plots and measures are the same::
@@ -39,7 +39,10 @@ _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
 
 def plain(value: Any, name: str = "state") -> Any:
-    """Converts a state to JSON-like data, with dicts for dataclasses and sorted lists for sets."""
+    """Converts a node's state to JSON-like data.
+
+    Dataclasses become dicts, and sets become sorted lists.
+    """
     if value is None or isinstance(value, (bool, str)):
         return value
     if isinstance(value, int):
@@ -106,8 +109,8 @@ def is_record(kind: type) -> bool:
 def copied(value: Any, name: str) -> Any:
     """Returns a deep copy of a value.
 
-    The engine copies plain data such as numbers, lists and dicts itself, and calls this function
-    for all other values.
+    The engine copies plain data (numbers, lists, dicts and so on) without Python's help. It calls
+    this function only for other values.
     """
     try:
         return copy.deepcopy(value)
@@ -118,7 +121,7 @@ def copied(value: Any, name: str) -> Any:
 @explained
 @dataclasses.dataclass(frozen=True, init=False)
 class Message:
-    """A message or command that is passed to a handler. Its fields are also attributes."""
+    """A message or command, as a handler receives it. Each field can be read as an attribute."""
 
     kind: str
     fields: Mapping[str, Any]
@@ -136,7 +139,7 @@ class Message:
 
 @explained
 class NodeContext:
-    """The object through which a handler uses its node's state, clock, messages and timers.
+    """Gives a protocol's handler access to its node's state, clock, messages and timers.
 
     Attributes:
         node: This node's number, from 1 to ``members`` (or up to ``actors`` for a service).
@@ -188,7 +191,7 @@ class NodeContext:
         return self.members // 2 + 1
 
     def persist(self) -> None:
-        """Makes ``disk`` durable before any message from this handler is sent."""
+        """Makes ``self.disk`` durable before any message from the current handler is sent."""
         self._persist = True
 
     def send(self, to: int, kind: str, /, **fields: Any) -> None:
@@ -264,10 +267,10 @@ class UserProtocol:
     deterministic, so they may read only their arguments and the protocol's constant options. For
     randomness, give a timer a range. Handlers get copies of the state, so that undo, fork and
     replay work. If a handler draws its own random numbers, reads a real clock or keeps state in
-    ``self``, replays will differ and its traces will fail to load.
+    ``self``, replays will differ and the protocol's traces will fail to load.
 
-    An exception in a handler propagates to the call that ran it. The cluster stays at the previous
-    event and can continue from there.
+    If a handler raises an exception, the `Cluster` method that ran the handler raises it too. The
+    cluster stays at the previous event and can continue from there.
 
     Attributes:
         name: Shown in traces and plots; the class name in lower case by default.
@@ -275,9 +278,9 @@ class UserProtocol:
         timers: The names of the timers that are set.
         peer_timers: The timers that exist once per peer, as in a failure detector.
         commands: What a client or user may ask of a node: ``cluster.command(2, "Write", value=7)``.
-        services: Extra actors and their counts, such as ``{"storage": 1}``. They are numbered after
-            the members, in this order. They run the same handlers, so use ``ctx.node`` to tell them
-            apart.
+        services: Extra nodes that are not members, as counts by kind, such as ``{"storage": 1}``.
+            They are numbered after the members, in this order. They run the same handlers, so use
+            ``ctx.node`` to tell them apart.
         epochs: If true, the engine checks that epochs increase and have at most one leader each.
         majority: Whether an election needs more than half of all members.
     """
@@ -358,7 +361,7 @@ class UserProtocol:
 
         The role is "follower", "candidate", "leader" or "service". The leader is 0 if the node
         follows nobody. The epoch is 0 or greater, and always 0 in a protocol without epochs. The
-        engine calls this method after every input, and it must not change anything.
+        engine calls this method after every input, so the method must not change anything.
         """
         raise NotImplementedError
 
@@ -367,7 +370,8 @@ class UserProtocol:
     def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
         """Returns a new protocol object in which some constructor arguments are changed.
 
-        Each other argument is taken from this object's attribute of the same name.
+        The remaining arguments are read from this object's attributes, which must have the same
+        names as the arguments.
         """
         known = inspect.signature(type(self)).parameters
         for name in changes:
@@ -377,7 +381,7 @@ class UserProtocol:
         return type(self)(**{**kept, **changes})
 
     def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
-        """Returns the protocol object for a node that overrides some options."""
+        """Returns a copy of this protocol with the options that one node overrides."""
         own = self._replaced(options)
         for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
             if getattr(own, name) != getattr(self, name):

@@ -1,8 +1,9 @@
 """Plots of runs, clusters and distributions, drawn with Matplotlib.
 
-Each plotting function draws on the given axes, or on new ones, and returns them. It never shows the
-figure or changes Matplotlib's global settings. The title states the figure's main finding and is
-computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
+Each plotting function draws on the given axes or on new axes, and returns the axes. A plotting
+function never shows the figure or changes Matplotlib's global settings. The title states the
+figure's main finding and is computed from the data. To replace it, call ``ax.set_title(text,
+loc="left")``.
 """
 
 from electionlab._util.optional import require

@@ -1,7 +1,7 @@
 """Animates a run as a self-contained SVG for slides and web pages.
 
-The file uses only shapes and CSS keyframes, and loads nothing. Readers who prefer reduced motion
-see the final state next to the whole timeline.
+The file uses only shapes and CSS keyframes, and loads nothing. If a viewer's system asks for
+reduced motion, the file shows a still image of the final state and the timeline.
 """
 
 from __future__ import annotations
@@ -45,11 +45,11 @@ class _Keyframes:
         return 0.012 * self._span
 
     def rule(self, frames: str) -> str:
-        """Registers keyframes and returns their name. Equal keyframes share a name."""
+        """Registers CSS keyframes and returns their name. Identical keyframes get the same name."""
         return self._names.setdefault(frames, f"k{len(self._names)}")
 
     def seen(self, spans: Sequence[tuple[float, float]]) -> str:
-        """Returns the name of keyframes that show an element only during the given spans."""
+        """Returns the name of CSS keyframes that show an element only during ``spans``."""
         frames = ["0%{opacity:0}"]
         for start, end in spans:
             a, b = self.percent(start), self.percent(end)
@@ -75,7 +75,8 @@ def animation_svg(
     """Returns an animated SVG with the nodes on a ring and their roles over time.
 
     A node's colour and shape show its role, and its label shows its epoch (term). Small marks are
-    messages, and a lost message ends in a cross. The animation loops, and pauses under the pointer.
+    messages, and a lost message ends in a cross. The animation loops, and pauses while the mouse
+    pointer is over it.
 
     Args:
         trace: A run with at most 64 members and services.
@@ -160,7 +161,7 @@ def _text(
 
 
 def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
-    """Returns the SVG shape of a role, centred on (x, y)."""
+    """Returns the SVG shape that represents a node with the given role, centred on (x, y)."""
     appearance = style.ROLES[role]
     paint = f'fill="{appearance.colour}" stroke="#000000" stroke-width="1.5"{more}'
     if appearance.marker == "o":
@@ -195,7 +196,10 @@ _DOTS = {
 
 
 def _dot(appearance: style.KindStyle, more: str) -> str:
-    """Returns the SVG marker of a message at the origin. Its colour and shape show the kind."""
+    """Returns the SVG marker for a message, centred on (0, 0).
+
+    The marker's colour and shape show the kind of message.
+    """
     if appearance is _REFUSAL:
         cross = '<path d="M-4-4l8 8M4-4l-8 8" stroke="#FFFFFF" stroke-width="2"/>'
         return f'<g{more}><path d="M-8-8H8V8H-8z" fill="{appearance.colour}"/>{cross}</g>'
@@ -240,7 +244,10 @@ def _animated(name: str, still: float, kind: str = "a") -> str:
 
 
 def _places(members: int, actors: int) -> list[tuple[float, float]]:
-    """Positions the members clockwise from the top, and the services inside the ring."""
+    """Returns each node's (x, y) position.
+
+    Members go clockwise around the ring, starting at the top. Services go inside the ring.
+    """
 
     def around(count: int, share: float, shift: float) -> list[tuple[float, float]]:
         angles = [2 * math.pi * (k + shift) / max(count, 1) for k in range(count)]
@@ -270,7 +277,7 @@ def _links(places: Sequence[tuple[float, float]], members: int) -> list[str]:
 
 
 def _cuts(shown: lanes.Lanes, sheet: _Keyframes) -> list[str]:
-    """Returns labels that name the cut links, each visible while those links are cut."""
+    """Returns SVG labels that name the cut links. A label is visible while its links are cut."""
     found = []
     for span in timeline.cut_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
@@ -382,7 +389,7 @@ def _messages(
 
 
 def _split_brains(shown: lanes.Lanes, across: Callable[[float], float]) -> Iterator[str]:
-    """Yields a labelled bar for each span in which two nodes act as leader."""
+    """Yields a labelled SVG bar for each period in which two nodes act as leader."""
     clipped = (shown.clip(*span) for span in timeline.split_brain_spans(shown.trace))
     for part in (span for span in clipped if span is not None):
         x0, x1 = across(part[0]), across(part[1])

@@ -43,8 +43,8 @@ def plot_ecdf(
 ) -> Axes:
     """Draws the empirical distribution function: the share of runs with a value of at most x.
 
-    NaN means that a run ended before the event happened. Such runs still count, so the curve ends
-    below 1, and the legend says how many there are.
+    A NaN value means that the run ended before the measured event happened. Such runs still count,
+    so the curve ends below 1. The legend says how many such runs there are.
 
     Args:
         values: One array, several, or a mapping from labels to arrays.

@@ -1,4 +1,4 @@
-"""Shared drawing code for diagrams in which each node has a horizontal lane along time."""
+"""Drawing code shared by the timeline diagrams, in which each node has a horizontal lane."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ Box = list[tuple[float, float]]
 
 @dataclasses.dataclass(frozen=True)
 class Lanes:
-    """The time range and the nodes of a trace that a diagram shows, with one lane per node.
+    """The part of a trace that a diagram shows: a time range, and one horizontal lane per node.
 
     Attributes:
         trace: The trace.
@@ -51,7 +51,10 @@ class Lanes:
         return float(self.nodes.index(node))
 
     def half_height(self, node: int, at_ms: float) -> float:
-        """Returns half the height of a node's role bar at a given time, as a fraction of a lane."""
+        """Returns half the height of the bar that shows a node's role at time ``at_ms``.
+
+        The result is a fraction of the lane's height.
+        """
         starts, halves = self._bars[node]
         return halves[max(bisect.bisect_right(starts, at_ms) - 1, 0)]
 
@@ -129,7 +132,7 @@ def draw_axes(ax: Axes, lanes: Lanes) -> None:
 
 
 def _label(name: str, lines: int) -> str:
-    """Returns a lane's label, wrapped onto two lines if ``lines`` allows it."""
+    """Returns the label for a node's lane. A long name is wrapped if ``lines`` is 2."""
     longest = 12
     if len(name) <= longest or lines == 1:
         return style.plain(name, longest=longest)
@@ -166,7 +169,7 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
         boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
     for role, corners in boxes.items():
         appearance = style.ROLES[role]
-        # A node that is down has a bar height of 0, so draw a dotted line instead.
+        # The role "down" has a bar height of 0, so draw it as a dotted line instead of a bar.
         if height is None and appearance.height == 0.0:
             lines = LineCollection(
                 [[box[0], box[1]] for box in corners],
@@ -230,7 +233,7 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
 
 
 def points_of(ax: Axes, at_ms: float) -> float:
-    """Returns the horizontal position of a time on the page, in points."""
+    """Converts a time to its horizontal position on the page, in typographic points."""
     return float(ax.transData.transform((at_ms, 0.0))[0]) / ax.figure.dpi * 72.0
 
 
@@ -246,7 +249,7 @@ def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
         else:
             edges += seen
     busy = sum(edges[1::2]) - sum(edges[::2])
-    # This factor gives the elections two thirds of the axis.
+    # Choose the zoom factor so that the elections take up two thirds of the time axis.
     factor = round(2 * (lanes.end_ms - lanes.start_ms - busy) / busy) if edges else 1
     if factor <= 1:
         return 1
@@ -265,7 +268,10 @@ def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
 
 
 def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
-    """Labels each change of a node's epoch. If labels would overlap, only the last is drawn."""
+    """Labels each change of a node's epoch with the new number.
+
+    If two labels would overlap, only the later one is drawn.
+    """
     size = style.FONT_SIZE - 1 if len(lanes.nodes) <= 12 else style.FONT_SIZE - 3
     free: dict[int, float] = {}
     drawn = False
@@ -278,7 +284,7 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
         x = points_of(ax, at)
         start = x + 2.5
-        # Move the label to the right of any marker that would cover it.
+        # Move the epoch label to the right of any event marker that would cover it.
         for place in marked.get(node, ()):
             if start - 8 < place < start + 12:
                 start = place + 8
@@ -296,7 +302,7 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
             ha="left",
             va="center",
             transform=ax.transData + aside,
-            # Keep the label below the markers of events and replies, so that it never hides them.
+            # Draw the label behind the markers of events and replies, so that it never hides them.
             zorder=5.5,
             clip_on=True,
             gid="epoch",
@@ -315,7 +321,7 @@ _CUT_SHADES = ("#F1E4D8", "#DCE6EE", "#E4EEDC", "#EFDDE9")
 
 
 def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """Shades the spans in which links are cut. In a partition, each side has its own shade."""
+    """Shades the periods in which links are cut. In a partition, each side has its own shade."""
     boxes: dict[str, list[Box]] = {}
     edges: set[float] = set()
     top, bottom = -0.6, len(lanes.nodes) - 0.4
@@ -358,9 +364,9 @@ def _label_cut(
     seen: tuple[float, float],
     free_from: float,
 ) -> float:
-    """Writes a label above the lanes that names the cut links, if the text fits.
+    """Writes a label such as "partition {1} | {2, 3}" above the lanes, if there is room.
 
-    Returns the x position, in points, from which there is room for the next label.
+    Returns the leftmost x position, in typographic points, at which the next label may start.
     """
     left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
     text = timeline.describe_cut(span.links, lanes.trace.nodes)

@@ -1,4 +1,4 @@
-"""Fits figures to their contents, and keeps text selectable in PDFs."""
+"""Resizes figures to fit their contents, and embeds fonts so that PDF text is selectable."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 #: EDGE_IN is the margin at each edge of a figure, and GAP_IN is the gap between two panels. Both
 #: are in inches.
 EDGE_IN, GAP_IN = 0.12, 0.15
-#: A legend with this Matplotlib id (gid) is moved below its axes when the figure is laid out.
+#: When `fit` lays out a figure, it moves every legend with this Matplotlib id (gid) below its axes.
 BELOW = "legend-below"
 
 
@@ -35,7 +35,7 @@ def fit(figure: Figure | None, width_in: float | None) -> None:
     """
     if figure is None or figure.get_layout_engine() is not None:
         return
-    # A fixed width needs a second layout pass, because the first pass resizes the axes, which may
+    # If the width is fixed, lay the figure out twice. The first pass resizes the axes, and that may
     # change their tick labels.
     for _ in range(1 if width_in is None else 2):
         figure.draw_without_rendering()
@@ -48,7 +48,7 @@ def _inches(figure: Figure, box: Bbox) -> Bbox:
 
 
 def _lower_legends(figure: Figure) -> None:
-    """Moves each legend that has the id `BELOW` under the labels of its x axis."""
+    """Finds each legend whose Matplotlib id is `BELOW`, and moves it under the x axis labels."""
     for ax in figure.axes:
         legend = ax.get_legend()
         if legend is None or legend.get_gid() != BELOW:

@@ -1,7 +1,7 @@
-"""Replicated logs as rows of coloured cells, as in Figure 7 of the Raft paper.
+"""Draws replicated logs as rows of coloured cells, as in Figure 7 of the Raft paper.
 
 A cell's colour and number give the entry's term. The cell is solid if its node knows that the entry
-is committed. All lengths in this file are in points.
+is committed. All lengths in this file are in typographic points.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
-#: Maps a log index to the left edge and the width of its column. A run of omitted entries that
-#: begins at index i is drawn as one column, whose key is -i.
+#: Maps a log index to (left edge, width) of its column in the plot. If consecutive entries from
+#: index i on are omitted, they share a single column with the key -i.
 Columns = dict[int, tuple[float, float]]
 
 # The three heights of a log entry's cell, in points. Small cells show only the entry's term.
 _LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0
 # The width, in points, of the panel that shows the final logs beside a space-time diagram.
 _PANEL = 190.0
-# If a diagram covers more than 400 events, or a log has more than 200 entries, the diagram shows
-# only the final logs and not each change.
+# A space-time diagram shows each change of a log only if it covers at most 400 events and no log
+# has more than 200 entries. Otherwise it shows only the final logs.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _NOT_A_MEMBER = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
@@ -52,9 +52,9 @@ def plot_logs(
 ) -> Axes:
     """Draws each member's log as a row of cells, with one colour per term.
 
-    A solid cell is an entry that its node knows to be committed, and a rounded cell is a
+    A cell is solid if its node knows that the entry is committed. A rounded cell is a membership
     configuration. A grey band marks a snapshot. If the logs are too long, dots replace some
-    entries, starting with those that look like their neighbours.
+    entries. Entries that look like their neighbours are replaced first.
 
     Args:
         cluster: The cluster to draw. Use ``trace.replay()`` or ``run.cluster()`` to get one.
@@ -128,7 +128,8 @@ def _message(logs: Sequence[Log]) -> str:
 def _configuration(disk: Any) -> dict[str, list[int]] | None:
     """Returns the latest membership configuration stored on a node's disk, or None.
 
-    The search is recursive, because a cluster with a `Resource` nests the protocol's disk state.
+    The search is recursive, because the protocol's state is nested inside ``disk`` if the cluster
+    has a `Resource`.
     """
     if not isinstance(disk, Mapping):
         return None
@@ -138,7 +139,10 @@ def _configuration(disk: Any) -> dict[str, list[int]] | None:
 
 
 def _memberships(nodes: Sequence[Node]) -> list[str]:
-    """Returns a label such as "learner" for each node. All are empty if every node is a voter."""
+    """Returns a membership label for each node, such as "learner".
+
+    If every node is a voter, all labels are empty.
+    """
     views = [_configuration(node.disk) for node in nodes]
     if all(not v or (len(v["voters"]) == len(nodes) and not v["old_voters"]) for v in views):
         return [""] * len(nodes)
@@ -171,11 +175,11 @@ def _width(columns: Columns) -> float:
 
 
 def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
-    """Lays out as many log indexes as fit into the available width.
+    """Chooses which log indexes fit into the available width, and gives each one a column.
 
-    If not all indexes fit, they are chosen in this order: the last index, the first index at which
-    two logs conflict, the indexes at which a log's cells change their appearance, and then the
-    newest remaining indexes.
+    If not all indexes fit, the last index has the highest priority. Next comes the first index at
+    which two logs conflict, and then the indexes at which a log's cells change their appearance.
+    The newest remaining indexes fill the rest of the space.
     """
     rows = list(itertools.zip_longest(*logs))
     last = len(rows)
@@ -231,8 +235,8 @@ def _draw_row(
         middle = x + width / 2
         if index < 0:
             style.write(ax, middle, 1, "…", **text)
-        # Draw no cell for omitted entries (a negative index) or for a hole in a Multi-Paxos log (an
-        # entry without a label).
+        # Draw no cell if the index is negative, which stands for omitted entries. Also draw none if
+        # the entry has no label, which marks a hole in a Multi-Paxos log.
         if index < 0 or not entry.label:
             continue
         colour = style.TERMS[entry.term % len(style.TERMS)]
@@ -318,9 +322,10 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
 
 
 def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
-    """Returns a transform for drawing in points near a given time and lane of the diagram.
+    """Returns a Matplotlib transform for drawing near the position (``at_ms``, ``lane``).
 
-    Its origin is ``right`` points to the right of that position and ``up`` points above it.
+    The transform's unit is the typographic point. Its origin lies ``right`` points to the right of
+    the position and ``up`` points above it.
     """
     points = Affine2D().translate(right, up).scale(1 / 72) + ax.figure.dpi_scale_trans
     return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
@@ -329,7 +334,8 @@ def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Tra
 def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
     """Replays the run to find out how the nodes' logs change in the visible time range.
 
-    Returns the members' states at the end of the range, and (node, time, log) for each change.
+    Returns two lists. The first holds the members' states at the end of the range. The second holds
+    a (node, time, log) tuple for each change of a log.
     """
     cluster, c = lanes.trace.replay(), lanes.trace.columns
     times = c["time_ns"] / 1e6
@@ -357,7 +363,7 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
 def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Log]]) -> None:
     """Draws a small copy of a node's log under its lane wherever that log changes.
 
-    A copy is shortened or omitted if it would run into the next one.
+    A copy is shortened or omitted if it would overlap the next copy.
     """
     free: dict[int, float] = {}
     for node, at_ms, log in reversed(changes):

@@ -1,4 +1,4 @@
-"""The images that a notebook shows for a trace or a cluster."""
+"""Creates the images that a Jupyter notebook shows for a trace or a cluster."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ _MAX_ON_RING = 64
 
 @explained
 def trace_html(trace: Trace) -> str:
-    """Draws a short run as a space-time diagram, and a longer one as roles over time.
+    """Draws a trace for a notebook.
+
+    A short run gets a space-time diagram. A longer run gets a plot of the roles over time.
 
     Returns:
         An HTML image, or "" if no diagram of this run would be readable.

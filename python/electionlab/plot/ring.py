@@ -27,7 +27,7 @@ from electionlab.traces.timeline import describe_cut
 _MAX_MESSAGES = 400
 # Individual links are drawn only if the cluster has at most this many nodes.
 _MAX_LINKED = 100
-# Cut links are marked with crosses only if there are at most this many.
+# Cut links are marked with crosses only if at most this many links are cut.
 _MAX_CROSSED = 60
 _VOTE = "#4D4D4D"
 # Scale factors for the area of each marker shape, so that all shapes look equally large.
@@ -43,8 +43,9 @@ def plot_cluster(
 
     A node's colour and shape show its role. Its label shows its epoch (term), the leader it follows
     and the votes it holds. Dashed arrows point from voters to their candidate. A message in flight
-    is an arrow with a mark at its current position. Cut links are dashed and crossed out. If a link
-    is cut in one direction only, the cross is near the receiver.
+    is drawn as an arrow, and a mark on the arrow shows how far the message has travelled. Cut links
+    are dashed and crossed out. If a link is cut in one direction only, the cross is near the
+    receiver.
 
     Args:
         cluster: A simulated cluster; it is not changed.
@@ -82,7 +83,10 @@ def _frame(ax: Axes) -> None:
 
 
 def _places(members: int, actors: int) -> npt.NDArray[np.float64]:
-    """Positions the members clockwise from the top, and the services inside the ring."""
+    """Returns each node's (x, y) position.
+
+    Members go clockwise around the ring, starting at the top. Services go inside the ring.
+    """
     angle = 2 * np.pi * np.arange(members) / members
     ring = np.column_stack([np.sin(angle), np.cos(angle)])
     services = actors - members
@@ -175,7 +179,10 @@ def _field(node: Node, name: str) -> Any:
 
 
 def _votes(node: Node) -> int | None:
-    """Returns how many votes a candidate or leader holds, or None if the node counts no votes."""
+    """Returns the number of votes that a candidate or leader has received.
+
+    Returns None for any other role, and for a protocol that does not count votes.
+    """
     votes = _field(node, "votes")
     if node.role in ("candidate", "leader") and isinstance(votes, (list, tuple)):
         return len(votes)
@@ -198,7 +205,7 @@ def _epoch(node: Node) -> int:
 
 def _words(node: Node, cluster: Cluster, diameter: float) -> str:
     word, epoch = epoch_word(cluster.protocol.name), _epoch(node)
-    # Small nodes leave room only for a short label, such as "t3" for term 3.
+    # If the node markers are small, there is room only for a short label, such as "t3" for term 3.
     if diameter <= 16:
         return f"{word[0]}{epoch}" if epoch else ""
     lines = [f"{word} {epoch}"] if epoch else []

@@ -50,7 +50,7 @@ def plot_roles(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
         end_ms: The last time to show. By default, the end of the run.
-        nodes: The actors to draw, from top to bottom. By default, all of them.
+        nodes: The members and services to draw, from top to bottom. By default, all of them.
         title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
 

@@ -36,21 +36,22 @@ class Format:
     columns: int = 0
 
 
-#: The figure formats by name. A "paper" figure spans both columns of a page, with 8-point text. A
-#: "slide" figure is half as wide as a 13.33-inch slide, so its text grows to 16 points when the
-#: figure is scaled to fill the slide.
+#: The figure formats by name. A "paper" figure spans both columns of a page and has 8-point text. A
+#: "slide" figure is half as wide as a 13.33-inch slide. Scaling it to fill the slide therefore
+#: doubles its text to 16 points.
 FORMATS: dict[str, Format] = {
     "screen": Format(),
     "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4),
     "slide": Format(width_in=6.67, height_share=0.62, dpi=192.0, columns=4),
 }
 
-#: The name of the format of the figure that is being drawn, or None outside a plotting function.
+#: The format name (such as "paper") of the figure that is being drawn. It is None while no plotting
+#: function is running.
 _now: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
 
 
 def current() -> Format:
-    """Returns the format of the figure that is being drawn, by default "screen"."""
+    """Returns the format of the figure that is being drawn. The default is "screen"."""
     return FORMATS[_now.get() or "screen"]
 
 

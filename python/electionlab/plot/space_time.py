@@ -37,7 +37,8 @@ from electionlab.traces.trace import Trace
 
 Labels = Literal["auto", "all", "none"]
 
-# By default, arrows are labelled with their message kind only if there are at most this many.
+# By default, each arrow is labelled with its message kind only if the diagram has at most this many
+# arrows.
 _MAX_NAMED = 40
 
 
@@ -63,9 +64,9 @@ def plot_space_time(
     """Draws a run with one lifeline per node, and messages as arrows between them.
 
     The colour, height and hatching of a lifeline show the node's role. An arrow runs from the
-    sending of a message to its arrival. A dotted line shows how long it was then queued. Late
-    messages are dashed, and lost ones end in a cross whose shape gives the reason. A green tick
-    marks a granted request, and a red square a refused one. A framed number marks a new epoch
+    sending of a message to its arrival. A dotted line shows how long the message was then queued.
+    Late messages are dashed, and lost ones end in a cross whose shape gives the reason. A green
+    tick marks a granted request, and a red square a refused one. A framed number marks a new epoch
     (term).
 
     Args:
@@ -74,7 +75,7 @@ def plot_space_time(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
         end_ms: The last time to show. By default, the end of the run.
-        nodes: The actors to draw, from top to bottom. By default, all of them.
+        nodes: The members and services to draw, from top to bottom. By default, all of them.
         kinds: The kinds of messages to show. By default, all of them.
         max_messages: The maximum number of messages to draw. A note says if there are more.
         labels: When to write message names on the arrows: if there are few messages ("auto"),
@@ -143,19 +144,23 @@ def _lane_in(lanes: int) -> float:
 
 
 def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
-    """Returns (x0, y0, x1, y1) of a message's arrow, which stops short if the message is lost."""
+    """Returns the two ends of a message's arrow, as (x0, y0, x1, y1).
+
+    The arrow of a lost message ends before it reaches the receiver.
+    """
     y0, y1 = lanes.y(f.sender), lanes.y(f.receiver)
     if f.fate == "delivered":
         short = lanes.half_height(f.receiver, f.end_ms) + 0.04
         return f.sent_ms, y0, f.end_ms, y1 - math.copysign(short, y1 - y0)
-    # The message is due far beyond the end of the diagram, as in runs from the model checker. Draw
-    # only a short stub that shows its direction.
+    # In runs from the model checker, a message can be due far beyond the end of the diagram. For
+    # such a message, draw only a short stub that shows its direction.
     if f.end_ms > 100 * lanes.end_ms:
         stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
         return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
-    # If it is unknown how far a lost message got, end its arrow near the node that crashed. If no
-    # node crashed, end it about halfway, between two lanes.
+    # `way` is the fraction of the distance that the message covered, or NaN if that is unknown. In
+    # that case, end the arrow near the sender or receiver that crashed. If neither crashed, end the
+    # arrow about halfway, in the gap between two lanes.
     if math.isnan(way):
         distance = abs(y1 - y0)
         if f.fate == "receiver_down":
@@ -238,7 +243,7 @@ def _draw_kind(
 
 
 def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
-    """Marks each reply near its sender, with a tick if it grants a request and a cross if not."""
+    """Draws a tick on each reply that grants a request, and a cross on each refusal."""
     said = timeline.answers(lanes.trace)
     places: dict[bool, list[tuple[float, float]]] = {}
     for f in seen:
@@ -248,8 +253,8 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]
             # Put the mark less than one lane away from the sender, so that it never lies on another
             # node's lane.
             way = 0.65 / max(abs(y1 - y0), 0.9)
-            # The arrow of a message in flight may leave the diagram, so put the mark near the end
-            # of the arrow's visible part.
+            # The arrow of a message that is still in flight may extend beyond the diagram, so put
+            # the mark near the end of the arrow's visible part.
             if f.fate == "flying":
                 way = min(1.0, 0.8 * (lanes.end_ms - x0) / max(x1 - x0, 1e-9))
             places.setdefault(answer, []).append((x0 + way * (x1 - x0), y0 + way * (y1 - y0)))
@@ -288,7 +293,7 @@ def _draw_losses(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
 
 
 def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
-    """Writes each message's kind along its arrow, if there is a place where it overlaps nothing."""
+    """Labels each arrow with its message kind. A label is omitted if there is no room for it."""
     names = lanes.trace.message_kinds
     appearances = style.kind_styles(names)
     figure = ax.get_figure(root=True)
@@ -337,8 +342,9 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
 
 
 def _shares(used: float) -> list[float]:
-    """Returns the positions to try for a label, as fractions of its arrow, from the middle out.
+    """Returns the positions at which to try placing a label along an arrow, best first.
 
+    Each position is a fraction of the arrow's length, and positions near the middle come first.
     ``used`` is the fraction of the arrow's length that the label covers.
     """
     slack = max(0.0, (1 - used) / 2)

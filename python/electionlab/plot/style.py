@@ -1,7 +1,8 @@
 """The colours, shapes and hatches that all plots share.
 
-The colours come from Okabe and Ito (2008) and from Tol's *bright* scheme, which colour-blind
-readers can tell apart. A shape or a hatch repeats the meaning of each colour.
+The colours come from Okabe and Ito (2008) and from Tol's *bright* scheme, so colour-blind readers
+can tell them apart. In addition, a shape or a hatch pattern carries the same information as each
+colour.
 """
 
 from __future__ import annotations
@@ -89,7 +90,7 @@ _ROUTINE = KindStyle("#909090", 0.6, "o"), KindStyle("#BDBDBD", 0.6, "d")
 
 
 def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
-    """Returns a style for each message kind. It is the same in every plot of a protocol.
+    """Returns a style for each message kind. All plots of a protocol use the same styles.
 
     Heartbeats and their replies are grey, so that the other messages stand out.
     """
@@ -105,7 +106,7 @@ def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
     return styles
 
 
-#: The marker and legend text of a lost message, by the reason for the loss.
+#: Maps the reason for a message's loss to the (marker, legend text) that plots use for it.
 LOSSES: dict[str, tuple[Any, str]] = {
     "loss": ("x", "lost at random"),
     "cut": ("X", "lost: link cut"),
@@ -115,8 +116,8 @@ LOSSES: dict[str, tuple[Any, str]] = {
 }
 
 
-#: How a reply is marked if it grants (True) or refuses (False) a request. Each value holds the
-#: marker's colour, its shape, and the white tick or cross inside it.
+#: The markers for replies. The key is True for a reply that grants a request, and False for a
+#: refusal. Each value is (colour, shape, path of the white tick or cross inside the shape).
 ANSWERS: dict[bool, tuple[str, str, Any]] = {
     True: ("#0B6E63", "o", Path([(-0.9, 0.0), (-0.3, -0.7), (0.9, 0.7)])),
     False: (
@@ -175,7 +176,10 @@ def _font_characters(families: tuple[str, ...]) -> frozenset[int]:
 
 
 def plain(text: str, *, longest: int = 30) -> str:
-    """Escapes the characters that the font lacks, and shortens a name that is too long."""
+    """Prepares text for a plot by escaping the characters that the font lacks.
+
+    Text with more than ``longest`` characters is shortened.
+    """
     known = _font_characters(tuple(font_manager.FontProperties().get_family()))
     shown = "".join(
         c if c.isprintable() and ord(c) in known else c.encode("unicode_escape").decode()
@@ -190,7 +194,7 @@ def write(ax: Axes, x: float, y: float, text: str, **options: Any) -> Artist:
 
 
 def digits(value: float) -> str:
-    """Formats a number with three significant digits, or as a whole number from 100 upwards."""
+    """Formats a number with three significant digits. Numbers from 100 up have no decimals."""
     if math.isnan(value):
         return "?"
     if math.isinf(value):
@@ -199,10 +203,10 @@ def digits(value: float) -> str:
 
 
 def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
-    """Sets a plot's title, which states its main finding, and a small caption above the title.
+    """Sets a plot's title to ``text``, and writes a small caption above the title.
 
-    The caption says where the data comes from. If ``text`` or ``caption`` is None, the existing one
-    is kept.
+    The title should state the main finding, and the caption should say where the data comes from.
+    If ``text`` or ``caption`` is None, that part is left unchanged.
     """
     text = ax.get_title(loc="left") if text is None else text
     occupied = any(t.get_gid() == "cut-label" for t in ax.texts)
@@ -232,9 +236,10 @@ def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
 
 
 def axes_or_new(ax: Axes | None, width_in: float, height_in: float) -> Axes:
-    """Returns the given axes, or those of a new figure with space for a legend at the right.
+    """Returns ``ax``. If ``ax`` is None, creates a figure and returns its axes.
 
-    A figure for a paper or a slide has that format's width, and its legend goes below the axes.
+    A new figure has space for a legend at the right. A figure for a paper or a slide has a fixed
+    width instead, and its legend goes below the axes.
 
     Args:
         ax: Axes to draw on; None for new ones.
@@ -267,9 +272,10 @@ def legend_height_in(entries: int) -> float:
 
 
 def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | None:
-    """Adds a legend to the right of the axes, or below them in a figure for a paper or a slide.
+    """Adds a legend to the right of the axes. For a paper or a slide, it goes below them.
 
-    Labels appear literally, even those with a leading underscore, which Matplotlib would hide.
+    Every label is shown literally. That includes labels that start with an underscore, although
+    Matplotlib normally hides them.
     """
     if not entries:
         return None
@@ -339,12 +345,12 @@ def loss_entry(reason: str) -> tuple[Artist, str]:
 
 
 def is_filled(marker: Any) -> bool:
-    """Whether the marker of a lost message is a filled shape, which gets a dark edge."""
+    """Whether a lost message's marker is a filled shape. Filled shapes get a dark edge."""
     return marker in ("X", "P")
 
 
 def mark_entry(mark: str) -> tuple[Artist, str]:
-    """Returns the legend entry for a marker on a lifeline."""
+    """Returns the legend entry for the marker of an event, such as a crash."""
     style = MARKS[mark]
     line = Line2D(
         [],
@@ -374,7 +380,7 @@ _HEAD = Path(
 
 
 class ArrowHeads(PathCollection):
-    """A collection of arrowheads of one colour, which keep their shape when the axes are scaled.
+    """A collection of arrowheads of one colour. Scaling the axes does not distort them.
 
     Args:
         ax: Axes to which they are added.
@@ -399,7 +405,7 @@ class ArrowHeads(PathCollection):
         ax.add_collection(self, autolim=False)
 
     def draw(self, renderer: RendererBase) -> None:
-        """Draws the arrowheads, each rotated to the direction that its arrow has on the page."""
+        """Rotates each arrowhead to match its arrow's direction on the page, and draws it."""
         transform = self.get_offset_transform()
         tips = np.asarray(transform.transform(np.asarray(self.get_offsets())))
         along = tips - np.asarray(transform.transform(self._tails))

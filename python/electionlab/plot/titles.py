@@ -17,8 +17,8 @@ _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resu
 class _Period:
     """A period in which the set of nodes that act as leader does not change.
 
-    ``agreed_ms`` is the first time in the period at which all other live members follow a leader
-    from that set, or None if they never do.
+    ``agreed_ms`` is the first time in the period at which every follower and candidate follows one
+    of ``leaders``. It is None if that never happens.
     """
 
     leaders: list[int]
@@ -37,10 +37,10 @@ def who_leads(leaders: Sequence[int]) -> str:
 
 
 def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
-    """Returns a sentence about the main fault between two times and its consequence.
+    """Returns a plot title that names the main fault and its outcome within a time range.
 
-    The consequence is split brain if there is any. Otherwise it is a violated invariant, or, if
-    there is none, the final leader.
+    The title reports split brain if there was any. Otherwise it reports a violated invariant. If
+    neither happened, it names the final leader.
     """
     if not len(trace):
         return "Nothing has happened yet"

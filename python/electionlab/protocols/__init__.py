@@ -1,6 +1,6 @@
 """The catalog of protocols, and the types for adding a protocol of your own.
 
-The protocol classes themselves, such as `electionlab.Raft`, are at the top of the package.
+The protocol classes themselves, such as `electionlab.Raft`, are exported by `electionlab` itself.
 `PROTOCOLS` lists them by name, `make_protocol` creates one from its name, and `load_protocol` loads
 one that was written in C++. The handlers of an `electionlab.UserProtocol` receive a `NodeContext`
 and a `Message`.

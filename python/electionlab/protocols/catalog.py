@@ -21,7 +21,9 @@ from electionlab.model.quorums import Quorum
 
 @explained
 class Protocol:
-    """One of the engine's protocols, with validated options.
+    """Base class of the protocols that are implemented in C++, such as `Raft`.
+
+    An instance holds the number of members and the validated options.
 
     Issues a ``UserWarning`` if the heartbeat interval is not shorter than the followers' timeout.
 
@@ -29,12 +31,12 @@ class Protocol:
         name: Its name in the catalogue, such as ``"raft"``.
         nodes: The number of members.
         options: All options by name, including defaults.
-        about: Its catalogue entry. The keys name, title, source, assumptions, cost and weaknesses
-            hold text. The flags are epochs (epochs increase, and each has at most one leader),
-            majority (an election needs more than half of all members) and fails_over (a crashed
-            leader is replaced). The other keys are max_nodes, messages, commands, timers,
-            peer_timers, disk and memory (the fields of a node's state), options, invariants,
-            properties and epoch_word (its own word for an epoch, such as "term").
+        about: Its catalogue entry, as a dict. The keys name, title, source, assumptions, cost and
+            weaknesses hold text. Three keys are flags: epochs (epochs increase, and each has at
+            most one leader), majority (an election needs more than half of all members) and
+            fails_over (a crashed leader is replaced). The other keys are max_nodes, messages,
+            commands, timers, peer_timers, disk and memory (the fields of a node's state), options,
+            invariants, properties and epoch_word (its own word for an epoch, such as "term").
         library: The path of the library that it was loaded from. Empty for built-in protocols.
         engine_name: The name by which the engine knows it. For a built-in protocol this is
             ``name``, and for a loaded one it identifies the build of the library.
@@ -46,8 +48,8 @@ class Protocol:
     library: ClassVar[str] = ""
 
     def __init__(self, nodes: int, **options: Any) -> None:
-        # Make sure that this process has loaded the protocol's library, because the class may have
-        # been sent here from another process.
+        # If the protocol comes from a shared library, make sure that this process has loaded the
+        # library. The class may have been sent here from another process.
         if self.library:
             loaded_class(self.engine_name, self.library)
         self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
@@ -73,8 +75,8 @@ class Protocol:
     __hash__ = None  # type: ignore[assignment]
 
     def __reduce_ex__(self, version: Any) -> Any:
-        # Pickle cannot import a class that was loaded from a library, so unpickling loads the class
-        # from that library.
+        # Pickle cannot import a class that comes from a shared library. So pickle the library's
+        # path instead, and let `_restored` load the class from there.
         if vars(type(self)).get("library"):
             return _restored, (self.engine_name, self.library, vars(self))
         return super().__reduce_ex__(version)
@@ -182,8 +184,9 @@ _LOADED: dict[str, type[Protocol]] = {}
 def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
     """Loads a protocol from a library that was compiled with ``electionlab build``.
 
-    The protocol is added to `PROTOCOLS` and works wherever a built-in one does. Load the file again
-    after you rebuild it, because each class keeps the code that it was loaded with.
+    The protocol is added to `PROTOCOLS`, and you can use it like a built-in protocol. After you
+    rebuild the library, call this function again, because an existing class keeps running the old
+    code.
 
     Args:
         path: The library, such as ``"lowest.so"``. Its code runs with the full privileges of this
@@ -207,7 +210,7 @@ def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
 def loaded_class(build: str, library: str) -> type[Protocol]:
     """Returns the class for one build of a protocol library, loading the library if necessary.
 
-    Loading is necessary in a process that received the protocol from another process.
+    The library may not be loaded yet if this process received the protocol from another process.
     """
     if build not in _LOADED:
         load_protocol(library)
@@ -260,15 +263,15 @@ def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> ty
     return explained(cls)
 
 
-#: Every protocol class by its name in the catalogue.
+#: Maps each name in the protocol catalogue, such as "raft", to the protocol's class.
 PROTOCOLS: dict[str, type[Protocol]] = {
     about["name"]: _make_class(about) for about in _core.catalog()
 }
 globals().update({cls.__name__: cls for cls in PROTOCOLS.values()})
 
-#: The variant of each protocol in which leaders write to a `Resource`, by the name of the plain
-#: protocol. `Protocol.with_workload` creates instances of these classes. Traces call them
-#: NAME_with_workload.
+#: Maps a protocol's name to the class of its variant in which leaders write to a `Resource`.
+#: `Protocol.with_workload` creates instances of these classes. In traces, a variant has a name such
+#: as "raft_with_workload".
 WITH_WORKLOAD: dict[str, type[Protocol]] = {
     about["name"].removesuffix("_with_workload"): _make_class(about)
     for about in _core.catalog_with_workload()

@@ -37,7 +37,7 @@ class Preset:
 
     @property
     def available(self) -> bool:
-        """Whether the catalogue has the protocol."""
+        """Whether the preset's protocol is in the catalogue of protocols."""
         return self.protocol in PROTOCOLS
 
     def make(self, nodes: int, *, log: bool = False, **options: Any) -> Protocol:
@@ -61,7 +61,10 @@ class Preset:
 
 
 class _Presets(Named[Preset]):
-    """Maps names to presets. For a product name like "consul", the error suggests its preset."""
+    """A dict of presets by name, with a helpful error for an unknown name.
+
+    If the unknown name is a product such as "consul", the error suggests that product's preset.
+    """
 
     kind = "preset"
 

@@ -1,7 +1,7 @@
-"""Measures when a leader could get work done, because a quorum was acknowledging it.
+"""Measures how long a leader was available, meaning that a quorum answered its heartbeats.
 
-A leader that nobody answers can remain leader forever, so the final state says little about
-liveness under partial connectivity. It is better to count leader changes and to measure how long a
+If links are cut, a leader can keep its role forever although nobody answers it. So a leader at the
+end of a run does not prove liveness. It is better to count leader changes and to measure how long a
 quorum was answering some leader's heartbeats (Howard and Abraham 2020).
 """
 
@@ -23,7 +23,7 @@ _ANSWERS = ("HeartbeatReply", "RoundHeartbeatReply")
 
 
 def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
-    """Returns the spans in which a quorum was answering a leader's heartbeats.
+    """Returns the periods in which a quorum was answering a leader's heartbeats.
 
     See `electionlab.Trace.acknowledged` for the details.
     """
@@ -90,7 +90,7 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
             continue
         if node not in epochs:
             epochs[node], heard[node] = epoch, {node: end}
-        # Ignore a reply with term 0, because it comes from the failure detector and so does not
+        # Ignore a reply with term 0. Such a reply comes from the failure detector, so it does not
         # acknowledge a Raft leader.
         if columns["kind"][row] == deliver and trace.message(int(row)) != {"term": 0}:
             heard[node][int(columns["peer"][row])] = now

@@ -1,8 +1,8 @@
 """Collects the client requests of a `RaftLog` run, and the answers that they got.
 
-The answers are parsed from the notes that nodes write to the trace. Nodes do not keep answers in
-their state, because the model checker would then have to distinguish states that differ only in
-past answers.
+The answers are parsed from the trace notes, in which nodes explain their decisions. Nodes do not
+keep answers in their state, because the model checker would then have to distinguish states that
+differ only in past answers.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ _COLUMNS = {
     "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
     "value": "Int64", "outcome": "str", "entry": "Int64",
 }  # fmt: skip
-#: A node writes one of these notes when it receives a request. Each id maps to the kind of request
-#: and to its outcome so far.
+#: The keys are the ids of the trace notes that a node writes when it receives a client request.
+#: Each value is (kind of request, outcome so far).
 _ASKED = {
     "appends_value": ("value", "pending"),
     "refuses_value_not_leader": ("value", "not leader"),
@@ -43,8 +43,9 @@ _ASKED = {
     "refuses_read_not_leader": ("read", "not leader"),
     "refuses_read_handover": ("read", "refused"),
 }
-#: Each of these notes gives an outcome to the node's oldest unanswered request of one kind, or to
-#: `count` of them.
+#: The keys are the ids of the trace notes that a node writes when it answers a client request. Each
+#: value is (kind of request, outcome). A note answers the node's oldest pending request of that
+#: kind. If the note has a field `count`, it answers that many requests.
 _ANSWERED = {
     "answers_value_applied": ("value", "applied"),
     "answers_value_unknown": ("value", "unknown"),
@@ -71,7 +72,8 @@ def answers(trace: Trace) -> pd.DataFrame:
     waiting: dict[int, dict[str, deque[dict[str, Any]]]] = defaultdict(lambda: defaultdict(deque))
     for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
         node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.note(int(i))
-        if note is None:  # a crash
+        # This trace row is a crash of the node, so its pending requests get an unknown outcome.
+        if note is None:
             for queue in waiting.pop(node, {}).values():
                 for row in queue:
                     row["outcome"] = "unknown"

@@ -11,7 +11,7 @@ from electionlab.traces.trace import FORMAT, VERSION, TraceError
 
 
 class TraceFile(NamedTuple):
-    """The parts of a trace file whose checksum is valid.
+    """The header and rows of a trace file that has passed the checksum test.
 
     The contents are still untrusted, because anyone can compute a checksum.
 

@@ -34,7 +34,8 @@ _NEEDED = {
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
-#: The limit for each of these counts in a trace file: members, services and message kinds.
+#: A trace file may have at most this many members. The same limit applies to its services and to
+#: its message kinds.
 _MAX_NAMES = 1000
 _ENDS_LEADERSHIP = ("crash", "pause", "command")
 _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
@@ -42,9 +43,9 @@ _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
 
 @dataclasses.dataclass(frozen=True)
 class _ObservedRows:
-    """Presents the rows of a real system's trace through the interface of the engine's trace.
+    """Holds the rows of a real system's trace, and offers the same methods as `_core.Trace`.
 
-    As in the engine, the columns store names such as roles as numeric codes.
+    As in `_core.Trace`, the columns hold numeric codes instead of names such as "leader".
     """
 
     rows: Sequence[Mapping[str, Any]]
@@ -142,7 +143,7 @@ class _ObservedRows:
 
 
 class ObservedTrace(Trace):
-    """The events observed in a real system, up to the moment the trace was taken.
+    """A trace of the events that were observed in a real system.
 
     Attributes:
         system: The servers, their versions and settings, and the machine that they ran on.
@@ -161,8 +162,9 @@ class ObservedTrace(Trace):
         self.seed = 0
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
-        # Say "term" only if the nodes themselves run Raft, as etcd's members do. If the nodes are
-        # clients that compete for leadership through etcd, their epochs are fencing tokens.
+        # Call an epoch a "term" only if the nodes themselves run Raft, as etcd's members do. If the
+        # nodes are clients that compete for leadership through etcd, their epochs are fencing
+        # tokens and not terms.
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
         # _ObservedRows has the same methods as the engine's trace, so the base class can use it.
@@ -196,9 +198,10 @@ class ObservedTrace(Trace):
 
     @property
     def downtimes_ms(self) -> list[float]:
-        """The time from each crash, pause or resignation of a leader until a new one takes over.
+        """The length of each outage in ms, from the loss of a leader until a new one takes over.
 
-        An outage is omitted if no leader has taken over yet.
+        A leader is lost when it crashes, is paused or resigns. An outage that has not ended yet is
+        omitted.
         """
         down: float | None = None
         found = []
@@ -245,7 +248,10 @@ class ObservedTrace(Trace):
 
 
 class _Validator:
-    """Validates the header and rows of a file, so that they are safe to plot and to print."""
+    """Validates the header and rows of a real system's trace file.
+
+    A file that passes is safe to plot and to print.
+    """
 
     def __init__(self, header: Mapping[str, Any]) -> None:
         protocol, about = header.get("protocol"), header.get("observed")
@@ -304,12 +310,12 @@ class _Validator:
 
 
 def _plain(value: Any) -> Any:
-    """Escapes a value if it is a string, because a server's text may have control characters."""
+    """Escapes control characters in a string from a server. Other values are unchanged."""
     return shown(value) if isinstance(value, str) else value
 
 
 class Recorder:
-    """Collects observations in any order, and builds a trace from them.
+    """Collects observations of a real system in any order, and builds a trace from them.
 
     Args:
         protocol: The name of the observed protocol.
@@ -340,19 +346,19 @@ class Recorder:
         self._rows: list[dict[str, Any]] = []
 
     def add(self, time_ns: int, kind: str, **entry: Any) -> None:
-        """Adds a row in the format of a trace file, omitting entries that are None."""
+        """Adds a trace row with the given fields. Fields that are None are omitted."""
         entry = {name: _plain(value) for name, value in entry.items() if value is not None}
         self._rows.append({"time_ns": max(0, time_ns), "kind": kind, **entry})
 
     def view(self, time_ns: int, node: int, role: str, leader: int = 0, epoch: int = 0) -> None:
-        """Records a node's role, leader and epoch from ``time_ns`` on."""
+        """Records that a node has the given role, leader and epoch from ``time_ns`` on."""
         self.add(time_ns, "view", node=node, role=role, leader=leader, epoch=epoch)
 
     def trace(self, end_ns: int) -> ObservedTrace:
         """Builds the trace of all observations up to ``end_ns``.
 
-        A "view" row (a node's role, leader and epoch) is omitted if it repeats the node's previous
-        one. A "leader" row is added whenever a node becomes leader.
+        A "view" row holds a node's role, leader and epoch. Such a row is omitted if none of the
+        three has changed. A "leader" row is added whenever a node becomes leader.
         """
         rows: list[dict[str, Any]] = []
         views: dict[int, tuple[Any, ...]] = {}

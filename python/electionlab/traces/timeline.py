@@ -30,7 +30,10 @@ class RoleSpan:
 
 @dataclasses.dataclass(frozen=True)
 class Mark:
-    """An event at a node, such as a crash. `kind` is a key of `electionlab.plot.style.MARKS`."""
+    """An event that plots mark with a symbol, such as a node's crash.
+
+    `kind` is a key of `electionlab.plot.style.MARKS`.
+    """
 
     node: int
     kind: str
@@ -39,7 +42,7 @@ class Mark:
 
 @dataclasses.dataclass(frozen=True)
 class CutSpan:
-    """The directed links (sender, receiver) that are cut from `start_ms` to `end_ms`."""
+    """A period in which the same links stay cut. Each link is a (sender, receiver) pair."""
 
     start_ms: float
     end_ms: float
@@ -48,7 +51,7 @@ class CutSpan:
 
 @dataclasses.dataclass(frozen=True)
 class Flight:
-    """One copy of a message in flight.
+    """The journey of one message (or of one duplicate) from its sender to its receiver.
 
     Attributes:
         kind: The index of the message's kind in `Trace.message_kinds`.
@@ -74,7 +77,7 @@ class Flight:
 
 
 def actor_names(trace: Trace) -> list[str]:
-    """Returns the name of each node: "node 1" and so on for members, and the kind for services."""
+    """Returns a display name for each node, such as "node 1" or "lease manager"."""
     names = [f"node {node}" for node in range(1, trace.nodes + 1)]
     names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
@@ -90,9 +93,9 @@ def _rows(trace: Trace, *kinds: str) -> npt.NDArray[np.int64]:
 
 
 def role_spans(trace: Trace) -> list[RoleSpan]:
-    """Returns the periods that each node spends in each role, omitting those of length zero.
+    """Returns the periods that each node spends in each role. Empty periods are omitted.
 
-    A node that has not started yet is down.
+    A node that has not started yet has the role "down".
     """
     c, roles = trace.columns, trace.roles
     now = dict.fromkeys(range(1, trace.actors + 1), ("down", 0.0))
@@ -231,7 +234,8 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
 def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
     """Returns the groups into which the cut links split the members.
 
-    Returns None if the cuts are not a complete partition, or if there are more than 200 members.
+    Returns None if the cut links do not form a complete partition. Also returns None if there are
+    more than 200 members.
     """
     if members > 200:
         return None
@@ -266,7 +270,9 @@ def describe_cut(links: CutLinks, members: int, *, limit: int = 4) -> str:
 
 
 def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
-    """Returns the indices of ``kinds`` in `Trace.message_kinds`, or all indices for None.
+    """Returns the index of each name of ``kinds`` in `Trace.message_kinds`.
+
+    If ``kinds`` is None, all indices are returned.
 
     Raises:
         ValueError: ``kinds`` is a single string, or a name is unknown.
@@ -290,15 +296,18 @@ class _Copy:
 
 
 class _QueuedMessages:
-    """Tracks the messages queued at a paused or busy receiver, with one entry per copy."""
+    """Tracks the messages that are queued at a paused or busy receiver.
+
+    Each duplicate of a message has its own entry.
+    """
 
     def __init__(self) -> None:
         self._copies: dict[int, list[_Copy]] = {}
 
     def wait(self, message: int, at_ns: int, in_service: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        # If the receiver starts to process a copy that was already queued, update that copy instead
-        # of adding another.
+        # `in_service` means that the receiver starts to process the message. If the message was
+        # already queued, mark the existing entry instead of adding a second one.
         if in_service and copies and not copies[0].in_service:
             copies[0].in_service = True
         else:
@@ -313,7 +322,10 @@ class _QueuedMessages:
         return copies.pop(0).arrived_ns if copies else at_ns
 
     def drop(self, message: int) -> int | None:
-        """Dequeues a lost message and returns its arrival time, or None if it was not queued."""
+        """Removes a lost message from the queue, and returns the time at which it arrived.
+
+        Returns None if the message was not queued.
+        """
         copies = self._copies.get(message)
         return copies.pop().arrived_ns if copies else None
 
@@ -335,8 +347,8 @@ class _Sent:
 def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     """Returns all messages and duplicates that were sent up to `end_ms`, sorted by send time.
 
-    A message that is lost at the moment it is sent has no arrival time. So that it can be drawn, it
-    is given the median transit time of the delivered messages.
+    A message that is lost at the moment it is sent has no arrival time. To make it drawable, this
+    function gives it the median transit time of the delivered messages.
     """
     c, names = trace.columns, trace.row_kinds
     rows = _rows(trace, "send", "deliver", "drop", "wait")
@@ -393,13 +405,19 @@ ANSWERS = ("granted", "accepted", "yes", "ok", "written", "succeeded")
 
 
 def answer_in(fields: Mapping[str, Any]) -> bool | None:
-    """Returns whether a reply grants a request, or None if the message has no such field."""
+    """Returns True if a message's fields grant a request, and False if they refuse one.
+
+    Returns None if the message has none of the boolean fields in `ANSWERS`.
+    """
     said = (fields.get(name) for name in ANSWERS)
     return next((value for value in said if isinstance(value, bool)), None)
 
 
 def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
-    """Returns whether each reply granted its request, by (sender, receiver, send time in ms)."""
+    """Returns a dict that says for each reply whether it granted the request.
+
+    Each key identifies a reply as (sender, receiver, send time in ms).
+    """
     c, sent = trace.columns, _rows(trace, "send")
     found = {}
     for kind in np.unique(c["message_kind"][sent]).tolist():
@@ -412,15 +430,16 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
     return found
 
 
-#: Describes a lost message as (send record, time of the loss, reason, arrival time, time at which
-#: it was due). Times are in ns. The arrival time is None if the message never arrived.
+#: A lost message, as the tuple (how it was sent, time of the loss, reason, arrival time, time at
+#: which it was due). Times are in ns. The arrival time is None if the message never arrived.
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
 def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
-    """Removes one copy of a message from those in flight.
+    """Removes one entry from ``sent.due_ns``, because that copy is no longer in flight.
 
-    It removes the copy that is due at ``arrived_ns``, or the first copy if none is due then.
+    The function removes the entry that equals ``arrived_ns``. If there is none, it removes the
+    first entry.
     """
     if sent is not None and sent.due_ns:
         due = arrived_ns if arrived_ns in sent.due_ns else sent.due_ns[0]
@@ -434,8 +453,8 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
         end = at if at > sent else sent + median_ms
-        # The message arrived and was queued, but was lost when the receiver crashed. So its flight
-        # ends at its arrival.
+        # If the message has an arrival time, it was queued at the receiver and lost when the
+        # receiver crashed. Its flight then ends at the arrival.
         if arrived_ns is not None:
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
@@ -450,8 +469,8 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
 def late_after_ms(messages: Sequence[Flight]) -> float:
     """Returns the transit time above which a message counts as late.
 
-    The threshold is the usual one for extreme outliers (Tukey's outer fence), but at least 1.5
-    times the median transit time.
+    The threshold is Tukey's outer fence, which is the usual limit for extreme outliers. It is never
+    less than 1.5 times the median transit time.
 
     Returns:
         Milliseconds; infinite when nothing was delivered.

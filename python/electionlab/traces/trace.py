@@ -1,7 +1,8 @@
 """The trace of a run, which you can read as columns, a table or text, and save to a file.
 
-The file is JSON lines: a header with all that a replay needs, one line for each row, and a last
-line with a checksum. Loading replays the run and compares every row, so a loaded trace is exact.
+A trace file is in JSON Lines format. The first line is a header with everything that a replay
+needs. Each further line is one row of the trace, and the last line holds a checksum. Loading a file
+replays the run and compares every row, so a loaded trace is exact.
 """
 
 from __future__ import annotations
@@ -40,12 +41,12 @@ _ACTIONS = _core.action_kinds
 
 
 class TraceError(ValueError):
-    """A file is truncated, altered, not a trace, or in an unknown format version."""
+    """Raised if a trace file is truncated, altered, not a trace, or of an unknown version."""
 
 
 @dataclasses.dataclass(frozen=True)
 class Note:
-    """Why a handler did what it did.
+    """A trace entry in which a node explains one of its decisions, such as granting a vote.
 
     Programs should read `id` and `fields`. Those are stable, whereas `text` may be reworded.
 
@@ -68,7 +69,7 @@ class Note:
 
 @explained
 class Trace:
-    """The record of a run, up to the moment the trace was taken.
+    """The event log of a simulated run, from its start to the moment the trace was taken.
 
     Attributes:
         protocol: The protocol's name.
@@ -126,27 +127,28 @@ class Trace:
         return float(self.recipe["end_ns"]) / 1e6
 
     def message(self, row: int) -> dict[str, Any] | None:
-        """Returns the fields of a row's message, or None if the row has no message."""
+        """Returns the fields of the message in a trace row, or None if the row has none."""
         fields: dict[str, Any] | None = self._core.message(row)
         return fields
 
     def action(self, row: int) -> Action | None:
-        """Returns a row's action, with a name such as "leader" resolved to a node number.
+        """Returns the action in a trace row. A name such as "leader" is replaced by a node number.
 
-        You can repeat it with ``cluster.act(trace.action(row))``.
+        You can repeat the action with ``cluster.act(trace.action(row))``.
 
         Returns:
-            The action, or None if the row is not an action or records a skipped random action.
+            The action, or None if the row holds no action. A random action that was skipped also
+            gives None.
         """
         done = self._core.action(row)
         return None if done is None else Action(done)
 
     def text(self, row: int) -> str:
-        """Returns a row's note, violation or action in words, or an empty string."""
+        """Returns the text of a trace row's note, violation or action. It may be empty."""
         return self._core.text(row)
 
     def note(self, row: int) -> Note | None:
-        """Returns the note in a row, or None if the row's kind is not "note".
+        """Returns the `Note` in a trace row, or None if the row's kind is not "note".
 
         Raises:
             IndexError: There is no such row.
@@ -164,7 +166,7 @@ class Trace:
         )
 
     def notes(self, event: _core.Event | int | None = None) -> list[Note]:
-        """Returns the notes of one event, or of the whole run, in order.
+        """Returns the notes in which nodes explain their decisions, for one event or for all.
 
         Args:
             event: An event that ``cluster.step()`` returned, or its number. By default, all events.
@@ -188,7 +190,7 @@ class Trace:
         return [note for row in wanted.nonzero()[0].tolist() if (note := self.note(row))]
 
     def line(self, row: int) -> str:
-        """Returns one row as a readable line of text.
+        """Formats one trace row as a readable line of text.
 
         Raises:
             IndexError: There is no such row.
@@ -196,7 +198,7 @@ class Trace:
         return self._core.line(row)
 
     def lines(self, *, details: bool = True) -> Iterator[str]:
-        """Yields the rows as readable lines of text.
+        """Yields each trace row as a readable line of text.
 
         Args:
             details: Include each event's effects: messages sent, disk writes, changes of a node's
@@ -222,7 +224,10 @@ class Trace:
         )
 
     def _repr_html_(self) -> str:
-        """Renders the run for a notebook, as a diagram (if it is small enough) and a row list."""
+        """Renders the trace for a notebook, as a diagram followed by the first rows.
+
+        The diagram is omitted if the run is too large.
+        """
         shown = 40
         lines = [html.escape(self._core.line(row)) for row in range(min(shown, len(self)))]
         more = len(self) - len(lines)
@@ -240,14 +245,15 @@ class Trace:
     def hash(self) -> str:
         """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine.
 
-        It covers the ids and fields of notes, but no sentence.
+        The hash includes the id and the fields of each note. It excludes the text, so rewording a
+        note does not change the hash.
         """
         return self._core.hash()
 
     def row(self, index: int) -> dict[str, Any]:
-        """Returns one row as a dictionary with names instead of codes, as in a trace file.
+        """Returns one trace row as a dictionary. It has names instead of codes, as in a file.
 
-        In addition, ``text`` holds the row's sentence, if it has one.
+        If the row has a description in words, the key ``text`` holds that description.
 
         Raises:
             ValueError: ``index`` is not a whole number.
@@ -289,7 +295,8 @@ class Trace:
         other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
         sends = kinds == _ROW_KINDS.index("send")
         arrives = (c["message"] >= 0) & ~sends
-        # Rows with the same code in the column `text` have the same id, so one of each is enough.
+        # Look up the note id only once for each distinct code in the column `text`, because all
+        # rows with the same code have the same note id.
         examples = {code: row for row, code in enumerate(c["text"].tolist())}
         ids = {code: self.row(row).get("note", "") for code, row in examples.items()}
         return pd.DataFrame(
@@ -302,8 +309,8 @@ class Trace:
                 "message": np.array(c["message"]),
                 "message_kind": names(c["message_kind"], self.message_kinds),
                 "timer": names(c["timer"], self.timers),
-                # Code 0 means that there is no reason, so map it to -1, which pandas treats as
-                # missing.
+                # Drop reason 0 means "no reason". Subtracting 1 turns it into -1, which pandas
+                # treats as a missing value.
                 "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),
                 "action": names(detail("action"), _ACTIONS),
                 "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), _ROLES),
@@ -321,7 +328,7 @@ class Trace:
 
         A request is a proposal, a read or a membership change.
 
-        A command that a node misses because it is down or paused does not appear.
+        If a node misses a request because it is down or paused, that request is not listed.
 
         Returns:
             One row per request, in order. ``asked_ms`` is when the ``node`` handled it, and
@@ -347,9 +354,10 @@ class Trace:
     def acknowledged(self, *, within_ms: float = 300.0) -> pd.DataFrame:
         """Returns the periods in which a quorum was acknowledging a leader's heartbeats.
 
-        A Raft leader is acknowledged while a quorum, counting the leader itself, has answered a
-        heartbeat of its current term within the last ``within_ms``. The option ``quorum`` defines
-        the quorum. By default it is a majority of the voting members.
+        A Raft leader counts as acknowledged while a quorum has answered it within the last
+        ``within_ms``. Only answers to heartbeats of the leader's current term count, and the leader
+        itself is part of the quorum. The option ``quorum`` defines the quorum. By default it is a
+        majority of the voting members.
 
         Args:
             within_ms: The maximum age of an answer. Must be above 0.
@@ -400,7 +408,7 @@ class Trace:
         yield from self.row_lines()
 
     def row_lines(self, first: int = 0) -> Iterator[str]:
-        """Yields the rows from ``first`` onward as lines of a trace file."""
+        """Yields the trace rows from index ``first`` onward, each as one line of JSON."""
         return map(self._core.json, range(first, len(self)))
 
     def file_lines(self) -> Iterator[str]:
@@ -427,7 +435,7 @@ class Trace:
 
     @staticmethod
     def load(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
-        """Reads a trace, replays its run, and compares every row.
+        """Loads a trace file, and verifies it by replaying the run and comparing every row.
 
         A trace of real servers cannot be replayed, so it is only verified against its checksum.
 
@@ -445,7 +453,10 @@ class Trace:
         return replay.load_trace(path, protocol=protocol)
 
     def replay(self) -> Cluster:
-        """Replays the run and returns a new cluster at its end, ready to step or undo."""
+        """Replays the run, and returns a new `Cluster` in the final state.
+
+        You can continue from that state or undo events.
+        """
         from electionlab.cluster import cluster
 
         return cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
@@ -464,11 +475,12 @@ class Trace:
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
     ) -> None:
-        """Writes a single HTML file that plays the run.
+        """Writes a single HTML file that plays the run as an animation.
 
         The page needs no server, Python or network access. It contains the engine, so the reader
         can crash nodes, cut links, go back and save a trace. If the protocol is written in Python
-        or was loaded from a library, the page is a replay and says so.
+        or was loaded from a library, the page can only play the recorded run, and it tells the
+        reader so.
 
         Args:
             path: The file to write. An existing file is replaced atomically.
