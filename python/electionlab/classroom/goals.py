@@ -43,7 +43,7 @@ def _views(cluster: Cluster) -> list[_View]:
 def _during(
     views: Sequence[_View], spans: Iterable[CutSpan]
 ) -> Iterator[tuple[CutSpan, list[_View]]]:
-    """Yields each time span together with the nodes' periods (`_View`) that overlap it."""
+    """Yields each period with cut links, and the `_View` entries that overlap that period."""
     place, inside = 0, list[_View]()
     for span in spans:
         inside = [view for view in inside if view.end_ms > span.start_ms]
@@ -65,15 +65,15 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
     if together and (first := cluster.config["initial_leader"]):
-        # Some protocols, such as Bully with a low initial leader, have two leaders even without a
-        # fault. Compare with a run without faults, so that the student earns nothing for that.
+        # Some setups have two leaders even without a fault, such as Bully with a low-numbered
+        # initial leader. The student must earn no points for that, so compare with a run without
+        # faults.
         quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
         quiet.run(until=cluster.now, max_events=cluster.event_count + 1000)
         if quiet.metrics["split_brain_ms"] >= together:
             return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]
-    # The periods of leadership are sorted by start, so the first overlap is between two neighbours
-    # in the list.
+    # `leading` is sorted by start time, so the earliest overlap is between two adjacent entries.
     for before, view in itertools.pairwise(leading):
         if before.end_ms > view.start_ms:
             who = " and ".join(
@@ -194,7 +194,7 @@ def _invariant_broken(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
 
 
 class Goal(NamedTuple):
-    """Something that a submitted run must show.
+    """A goal of a homework task, such as a split vote, which the student's run must achieve.
 
     Attributes:
         text: A description of the goal.

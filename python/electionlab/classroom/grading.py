@@ -1,4 +1,4 @@
-"""Tasks for homework, and how a run is judged against one.
+"""Defines homework tasks, and grades a student's simulation run against a task.
 
 >>> import electionlab as el
 >>> cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
@@ -28,12 +28,13 @@ from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protoco
 
 #: Actions that repair a fault. All other actions count as faults.
 REPAIRS = ("restart", "resume", "heal")
-# These actions only schedule another action, which is counted when it happens.
+# These actions only schedule another action. They do not count as faults, because the scheduled
+# action is counted when it happens.
 _SCHEDULERS = ("at", "when", "at_random")
 #: A student may never use these actions, because they could fake any outcome.
 _FORGERIES = ("set_state", "send", "set_options")
-#: The keys of a cluster's configuration that a student may always change. Any faults under
-#: "actions" still count towards the task's limit.
+#: The keys of a cluster's configuration that a student may change in every task. Faults that the
+#: student schedules under "actions" still count towards the task's limit on faults.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
 
@@ -102,7 +103,7 @@ class Grade:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Task:
-    """A homework task: what a run must show, and which means are allowed.
+    """A homework task, which says what a student's run must achieve and which faults it may use.
 
     Attributes:
         name: The task's short name.
@@ -253,7 +254,7 @@ class Task:
         return Grade(who, self.name, (*rules, *goals), cluster.trace.hash)
 
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
-        """Checks those rules of the task that the trace's header decides, without a replay."""
+        """Checks the rules of the task that need only the trace's header and no replay."""
         rules = self._rules_of_protocol(recipe)
         done = repr((recipe["config"], recipe.get("journal")))
         if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:
@@ -402,7 +403,8 @@ def _faults(cluster: Cluster) -> dict[str, int]:
             add(name)
         elif (done := trace.action(row)) and done.get("lose_disk"):
             add("lost disk")
-    # Actions applied at the start have no rows in the trace, so count them from the configuration.
+    # Actions that are applied when the cluster is created do not appear in the trace, so count them
+    # from the configuration.
     for action in cluster.config["actions"]:
         if action["action"] not in (*_SCHEDULERS, *REPAIRS):
             add(action["action"])

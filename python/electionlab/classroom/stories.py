@@ -1,6 +1,6 @@
-"""Eight short runs with captions, one for each idea behind an election.
+"""Eight short simulations with captions. Each explains one idea behind leader election.
 
-No trace is stored. Each story runs the engine, and attaches its sentences to the run's events.
+No trace is stored. Each story runs the engine, and attaches its captions to the run's events.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @dataclasses.dataclass(frozen=True)
 class Story:
-    """A run with a teacher's captions.
+    """A short simulation with captions that explain its events to students.
 
     Attributes:
         title: What it is about.
@@ -63,7 +63,7 @@ class _Rows:
         self._next = 0
 
     def find(self, kind: str, **fields: Any) -> dict[str, Any]:
-        """Returns the next row of this kind with these fields, or raises a LookupError."""
+        """Returns the next trace row with this kind and these fields, or raises a LookupError."""
         for index in range(self._next, len(self.trace)):
             row = self.trace.row(index)
             known = {**row.get("fields", {}), **row}

@@ -1,4 +1,4 @@
-"""Finds, replays, grades and compares submitted runs."""
+"""Finds the trace files that students submitted, grades them, and flags possible copies."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _TRACE_NAME = re.compile(r"(?!\.).*?(\.jsonl?(\.txt)?(\.gz)?)", re.IGNORECASE | 
 
 
 class Grades(list[Grade]):
-    """The grades of all files.
+    """The list of grades for a set of submitted files, with one `Grade` per file.
 
     Attributes:
         left_out: The files that were skipped because their names do not look like traces.
@@ -293,11 +293,11 @@ class _Seeds:
 
     @staticmethod
     def _plain(name: str) -> str:
-        """Normalises a name's Unicode form and case, which differ between systems."""
+        """Normalises the Unicode form and the letter case of a student's name."""
         return unicodedata.normalize("NFC", name).casefold().strip()
 
     def of(self, names: Iterable[str]) -> int | None:
-        """Returns the seed of the first of these names that has one, or None."""
+        """Returns the seed of the first of ``names`` that is on the class list, or None."""
         for given in names:
             name = self._names.get(self._plain(given))
             if name is not None:
@@ -313,7 +313,7 @@ class _Seeds:
 
 
 class _PrefixHashes(NamedTuple):
-    """Hashes of all prefixes of a run, to compare runs without keeping their traces.
+    """The hashes of all prefixes of a trace. They reveal copied runs without keeping the traces.
 
     Attributes:
         sums: For each row, a hash of all rows up to it.
@@ -337,7 +337,10 @@ class _PrefixHashes(NamedTuple):
         return _PrefixHashes(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), min_rows)
 
     def common(self, other: _PrefixHashes) -> int:
-        """Returns how many leading rows two runs share, or 0 if too few to suggest copying."""
+        """Returns the number of trace rows that two runs have in common at their start.
+
+        Returns 0 if the common part is too short to suggest copying.
+        """
         least = min(self.min_rows, other.min_rows)
         if not least or self.sums[least - 1] != other.sums[least - 1]:
             return 0

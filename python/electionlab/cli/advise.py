@@ -1,4 +1,4 @@
-"""The command `advise`: which timeouts a real cluster should use."""
+"""The command `advise`, which recommends election timeouts for a real cluster."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def advise(
 
 
 def _advise(system: str, **given: Any) -> Advice:
-    """Calls the library's `advise`, and replaces parameter names in its errors with CLI flags."""
+    """Calls `advice.advise`, and rewrites its errors to name CLI flags instead of parameters."""
     try:
         return advice.advise(system, **given)
     except ValueError as error:

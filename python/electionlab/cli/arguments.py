@@ -20,8 +20,8 @@ from electionlab.model.network import Link, Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
-#: Without --until, a run continues for this many ms after a client command (--command), so that the
-#: command's effect can be seen.
+#: A run continues for at least this many ms after a client command (--command), so that the
+#: command's effect can be seen. The option --until overrides this.
 _COMMAND_MS = 500.0
 _BYTES = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(us|ms|s|min|)")
@@ -83,7 +83,7 @@ _LINK_SETTINGS: dict[str, tuple[str, Callable[[str, str], Any]]] = {
 
 
 def with_links(network: Network, texts: Sequence[str] | None) -> Network:
-    """Adds the links that --link describes, such as "1,2/3 delay=35ms loss=1%"."""
+    """Returns the network with the --link options applied, such as "1,2/3 delay=35ms loss=1%"."""
     links = {}
     for text in texts or ():
         nodes, _, rest = text.strip().partition(" ")
@@ -110,7 +110,8 @@ def _node(text: str) -> int | str:
 def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float | None]:
     """Parses NODE@TIME or NODE@TIME:DURATION into (node, time in ms, duration in ms or None).
 
-    A duration is allowed only if `extra` is not empty. `extra` describes that form in errors.
+    `extra` is the text that error messages show for the form with a duration. If `extra` is empty,
+    that form is not allowed.
     """
     node, at, when = text.partition("@")
     time, colon, duration = when.partition(":")
@@ -125,7 +126,7 @@ def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float 
 
 
 def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]:
-    """Parses GROUP/GROUP@TIME with at least two groups, each written as NODE,NODE."""
+    """Parses two or more groups of nodes and a time, such as "1,2/3,4@300ms"."""
     sides, at, time = text.partition("@")
     try:
         groups = [[int(node) for node in side.split(",")] for side in sides.split("/")]
@@ -137,7 +138,7 @@ def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]
 
 
 def _option(protocol: str, text: str) -> tuple[str, Any]:
-    """Parses NAME=VALUE according to the option's type. The engine validates the value."""
+    """Parses a protocol option written as NAME=VALUE. The engine checks the value's range later."""
     name, equals, value = text.partition("=")
     known = {o["name"]: o for o in PROTOCOLS[protocol].about["options"]}
     if not equals:
@@ -172,7 +173,8 @@ def with_node_options(
 ) -> tuple[Protocol, dict[Any, dict[str, Any]]]:
     """Builds a protocol like `protocol_of`, and also parses options for single nodes.
 
-    Those are written as NODE.NAME=VALUE, and are returned as a dictionary by node.
+    An option for a single node is written as NODE.NAME=VALUE. Returns the protocol, and a
+    dictionary from each node number to that node's options.
     """
     matches = [(text, re.fullmatch(r"(\d+)\.(.*)", text)) for text in options or ()]
     protocol = protocol_of(name, nodes, [text for text, match in matches if not match])

@@ -1,4 +1,4 @@
-"""The command that explains a real cluster's leader changes."""
+"""The command `audit`, which explains from its logs why a real cluster changed its leader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command that compiles a protocol: build."""
+"""The command `build`, which compiles a user's C++ protocol into a shared library."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ import typer
 
 from electionlab import _core
 
-#: The folder of the compiled engine. The installed package also keeps the C++ headers, the static
-#: library and the CMake files for building protocols there.
+#: The folder that contains the compiled engine. In an installed package, this folder also holds the
+#: C++ headers, the static library and the CMake files that a user's protocol is built with.
 _FOLDER = Path(_core.__file__).parent
 
 
@@ -65,7 +65,8 @@ def build(
     if not compiler or shutil.which(compiler[0]) is None:
         raise ValueError(f"--cxx {cxx!r}: there is no such compiler; install g++ or clang++")
     target = output or source.with_suffix(".so")
-    # Compile to a temporary name, so that a process that loaded the old library keeps working.
+    # Compile to a temporary file and rename it afterwards. Overwriting the library in place could
+    # break a process that has already loaded it.
     temporary = target.with_name(f".{target.name}.{os.getpid()}")
     result = subprocess.run(
         [

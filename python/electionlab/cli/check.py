@@ -1,4 +1,4 @@
-"""The command that runs the model checker: check."""
+"""The command `check`, which runs the model checker."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def _timing(
     tick_ms: float | None = None,
     clock_drift: float = 0.0,
 ) -> Timing | None:
-    """The timing model that the options describe, if any.
+    """Returns the checker's timing model, or None if the options ask for an untimed search.
 
     Args:
         one_way_delay_ms: Model time, with this message delay. By default a message may arrive and a

@@ -30,8 +30,8 @@ from electionlab.protocols.catalog import load_protocol
 _USUAL = "0 success; 2 usage error"
 _INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"
 
-#: An entry in the table of commands. It is either a command's function with the description of its
-#: exit codes, or a group of subcommands.
+#: One entry of `COMMANDS`. A plain command is a pair of its function and the help text for its exit
+#: codes. A group of subcommands is a `typer.Typer`.
 _Entry = tuple[Callable[..., None], str] | typer.Typer
 
 
@@ -108,7 +108,7 @@ _STUDY = _add(
     },
 )
 
-#: All commands, grouped by the heading under which --help lists them, in that order.
+#: Maps each heading in the output of --help to the commands under it, in display order.
 COMMANDS: dict[str, dict[str, _Entry]] = {
     "Start": {
         "demo": (start.demo, "0 success; 1 an unexpected outcome; 2 usage error"),

@@ -1,4 +1,4 @@
-"""The command that measures protocols under faults: compare."""
+"""The command `compare`, which measures protocols under faults."""
 
 from __future__ import annotations
 

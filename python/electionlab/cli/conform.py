@@ -1,4 +1,4 @@
-"""The command `conform`, which checks a recorded run of a Raft implementation against the rules."""
+"""The command `conform`, which checks whether a recorded run obeys the rules of Raft."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The demo: elections and failovers, textbook examples, Figure 16 and plots."""
+"""The command `demo`, which shows elections, failovers and Figure 16 of the Raft paper."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ from electionlab.studies.comparison.settings import comparable
 from electionlab.sweeps.run import sweep
 
 WIDTH = 100
-#: The number of trials behind each protocol's plotted distribution.
+#: The number of simulated failovers per protocol in the demo's plot of downtime distributions.
 ECDF_TRIALS = 2_000
 #: How long a cluster has to agree on a leader.
 DEADLINE_MS = 60_000.0
 #: How long a leader may be silent before it is suspected.
 TIMEOUT_MS = 1000.0
-#: The cluster size for each protocol whose run the demo prints event by event. Raft gets five
-#: nodes, which show its majority well. Bully and Ring get three, because every node starts an
-#: election and a longer output would not fit on a screen.
+#: The number of nodes for each protocol that the demo prints event by event. Raft gets five nodes,
+#: so that it is easy to see how a majority forms. Bully and Ring get three, because each of their
+#: nodes starts an election and more output would not fit on a screen.
 CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
 
 
@@ -49,8 +49,9 @@ def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) 
         threads: The number of threads for the trials, or 0 for one per core.
 
     Returns:
-        Whether every cluster found its leader, and another after the crash where the protocol
-        replaces it; every example ended as its textbook says; and no invariant was broken.
+        Whether everything went as expected. Every cluster must elect a leader, and must replace a
+        crashed leader if the protocol supports that. Every example must end as its textbook says,
+        and no invariant may be violated.
 
     Raises:
         ValueError: An argument is out of range.
@@ -160,7 +161,7 @@ def _failover(cluster: Cluster) -> str:
 
 
 def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
-    """Elects a leader among five nodes, and then crashes it if the protocol can replace it.
+    """Elects a leader among five nodes. If the protocol supports failover, crashes that leader.
 
     Returns:
         The cluster, and one text per election with its winner, duration and message count.
@@ -212,7 +213,7 @@ def elect_with_each(seed: int) -> list[bool]:
 
 
 class Example(NamedTuple):
-    """A worked example from the textbooks, in which the leader, node 3, fails and one node notices.
+    """A textbook example of an election. The leader (node 3) fails, and one other node notices.
 
     Attributes:
         protocol: The protocol's name.

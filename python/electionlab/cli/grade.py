@@ -1,4 +1,4 @@
-"""The command that grades students' submissions: grade."""
+"""The command `grade`, which grades the traces that students submit."""
 
 from __future__ import annotations
 

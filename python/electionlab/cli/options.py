@@ -70,7 +70,7 @@ CsvFile = Annotated[
 
 @dataclasses.dataclass(frozen=True)
 class _Parser:
-    """The function that parses an option's text, with the placeholder that the help shows."""
+    """Pairs the parser of a CLI option's value with the placeholder (metavar) shown in the help."""
 
     metavar: str
     parse: Callable[[str, str], Any]
@@ -180,7 +180,7 @@ def options_from(source: Callable[..., Any], names: str = "", **others: str) -> 
 
 @dataclasses.dataclass(frozen=True)
 class Heading:
-    """The title of the help section that lists an option."""
+    """An annotation that lists a CLI option under this heading in the help."""
 
     text: str
 
@@ -194,7 +194,7 @@ def _with_heading(heading: Heading, parameter: inspect.Parameter) -> inspect.Par
 
 
 def refuse_options(context: typer.Context, target: str, *refused: str | Heading) -> None:
-    """Raises a ValueError if the user gave an option that does not apply to the target.
+    """Raises a ValueError if the command line has any of the options in ``refused``.
 
     Args:
         context: The context of the running command.

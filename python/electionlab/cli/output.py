@@ -53,7 +53,8 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
             typer.echo(f"error: {where}: {shown(error.strerror or error)}", err=True)
             raise typer.Exit(2) from None
         except (ValueError, ModuleNotFoundError) as error:
-            # A ModuleNotFoundError usually means that an optional dependency is not installed.
+            # Report a ModuleNotFoundError as a usage error too, because it usually means that an
+            # optional dependency is not installed.
             typer.echo(f"error: {shown(error, 5000)}", err=True)
             raise typer.Exit(2) from None
 
@@ -72,7 +73,7 @@ def _json_safe(value: Any) -> Any:
 
 
 def print_json(value: Any) -> None:
-    """Prints one standard JSON document, with terminal control characters escaped."""
+    """Prints a value as strictly valid JSON, with terminal control characters escaped."""
     text = json.dumps(_json_safe(value), indent=2, ensure_ascii=False, allow_nan=False)
     if not text.replace("\n", "").isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
@@ -99,7 +100,10 @@ def check_output_files(*, plot: Path | None = None, **others: Path | None) -> No
 
 
 def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
-    """Writes the output file of the option --``name``, and prints the file's path on stderr."""
+    """Calls ``write`` to create an output file, and prints the file's path on stderr.
+
+    ``name`` is the CLI option that asked for the file, without the leading dashes.
+    """
     try:
         write(path)
     except OSError as error:
@@ -119,7 +123,7 @@ def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
 
 
 def save_plot(draw: Callable[[], Any], path: Path) -> None:
-    """Draws without a window, and writes the plot to a file."""
+    """Calls ``draw`` to make a plot, and saves the plot to a file without opening a window."""
     # Use a matplotlib backend that needs no display, because the plot only goes to a file.
     os.environ.setdefault("MPLBACKEND", "Agg")
     from electionlab.plot.saving import save

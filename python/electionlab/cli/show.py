@@ -148,8 +148,8 @@ class _List(NamedTuple):
     records: Callable[[], list[dict[str, Any]]]
 
 
-#: The lists that `show` can print, by name. `show` looks up lists, stories, cases and exhibits by
-#: the same argument, so a test ensures that all their names differ.
+#: The lists that the command `show` can print, by name. The same argument of `show` can also name a
+#: story, a case study or a museum exhibit, so a test checks that no name is used twice.
 LISTS = {
     "stories": _List(_print_stories, _story_records),
     "cases": _List(_print_cases, lambda: [_fields(case, _CASE_FIELDS) for case in cases.values()]),

@@ -1,4 +1,4 @@
-"""The command that stress-tests protocols with random faults: soak."""
+"""The command `soak`, which stress-tests protocols with random faults."""
 
 from __future__ import annotations
 

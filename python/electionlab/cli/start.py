@@ -38,8 +38,8 @@ from electionlab.cluster.replay import load_cluster
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 
-#: Without --until, a run ends when all nodes agree on a leader after the last fault, but at most
-#: this many ms after that fault.
+#: How long `run` waits after the last fault for all nodes to agree on a leader, in ms. The option
+#: --until overrides this limit.
 SETTLE_MS = 5_000.0
 
 _PROTOCOL = Heading("Options for a protocol")
@@ -242,7 +242,7 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
 
 
 def _difference(written: list[str], actual: list[str]) -> Iterator[str]:
-    """A unified diff that ends at most 500 lines after the first difference."""
+    """Returns a unified diff, cut off 500 lines after the first difference."""
     pairs = enumerate(zip(written, actual, strict=False))
     last = 500 + next((i for i, (a, b) in pairs if a != b), min(len(written), len(actual)))
     return difflib.unified_diff(

@@ -195,7 +195,7 @@ def matrix(
         raise typer.Exit(130)
 
 
-#: The options of `calibrate` that configure real servers, with the parameters that they set.
+#: Maps each server-related flag of the command `calibrate` to the parameters that the flag sets.
 _SERVER_OPTIONS = {
     "--kills": {"kills"}, "--nodes": {"nodes", "contenders"}, "--heartbeat": {"heartbeat_ms"},
     "--election": {"election_ms"}, "--pre-vote": {"pre_vote"}, "--tick": {"tick_ms"},
@@ -208,7 +208,7 @@ def _time(text: str) -> Any:
 
 
 def _whole_ms(name: str, text: str) -> float:
-    """A duration in ms, as an int if it is whole, because some settings must be whole numbers."""
+    """Parses a duration into ms, and returns an int if possible, because some settings need one."""
     value = duration_ms(name, text)
     return int(value) if value.is_integer() else value
 

@@ -42,7 +42,7 @@ _EXPERIMENTS = ("cold_start", "leader_crash", "partition", "pause", "rolling_res
 _SAMPLERS = ("over", "points", "zipped", "latin_hypercube")
 _KEY_PART = r"""[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""
 #: Matches a dotted TOML key (a.b.c...) with more than MAX_DEPTH parts. Such keys are rejected,
-#: because the TOML parser needs quadratic time and memory for them.
+#: because the TOML parser's time and memory grow quadratically with the number of parts.
 _LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{MAX_DEPTH}}}")
 
 
@@ -194,7 +194,7 @@ def _over(document: Mapping[str, Any]) -> Any:
 
 
 def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
-    """The arguments of `electionlab.sweep` that a file describes.
+    """Converts a parsed sweep file (TOML) to the keyword arguments of `electionlab.sweep`.
 
     Raises:
         ValueError: An entry is unknown or bad; the message names it.
@@ -391,7 +391,7 @@ def _run_sweep(
 
 
 def table_of(result: Sweep) -> str:
-    """Formats a sweep's result as a text table with one row per point.
+    """Formats a sweep's result as a text table with one row per combination of parameter values.
 
     Each row has the median of the main measure and the share of trials that hit the time limit
     (censored), both with confidence intervals.

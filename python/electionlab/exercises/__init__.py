@@ -149,8 +149,8 @@ def chosen(answer: Any, known: Iterable[str], truth: Iterable[str], why: str) ->
 
 # --- by name --------------------------------------------------------------------------------------
 
-#: For each exercise, the number of wrong answers and hint requests so far. It selects the next
-#: hint.
+#: For each exercise, the number of wrong answers and hint requests so far. This count decides which
+#: hint is printed next.
 _tries: dict[str, int] = {}
 
 
@@ -220,8 +220,8 @@ def judge(name: str, answer: Any) -> Judgement:
         if callable(answer):
             said = f"{type(failure).__name__}: {said}"
         elif not isinstance(failure, ValueError):
-            # Only a ValueError has a message meant for the student, so show the answer itself
-            # instead.
+            # Only the message of a ValueError is written for students. For any other error, show
+            # the student's answer in place of the message.
             said = _short(answer)
         return Judgement(False, f"this cannot be checked ({said}); expected {exercise.answer}")
 

@@ -1,4 +1,4 @@
-"""Exercises for notebook 3: rings, and the cost of n."""
+"""Exercises for notebook 3: ring algorithms, and how their cost grows with the cluster size."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
 
 def _elects(protocol: Protocol, *actions: Action) -> list[int]:
-    """Applies the actions at the start and returns the leaders seen within five seconds."""
+    """Starts a cluster with these actions, and returns the nodes that lead within five seconds."""
     cluster = Cluster(protocol, seed=1, record=False, actions=actions)
     seen: set[int] = set()
     for end_ms in range(250, 5001, 250):

@@ -1,4 +1,4 @@
-"""Exercises for notebook 12: the checker and the museum."""
+"""Exercises for notebook 12: the model checker and the museum of documented bugs."""
 
 from __future__ import annotations
 

@@ -53,7 +53,10 @@ def _twice_round_the_ring() -> bool:
 
 
 def _elects(candidate: tuple[int, int], voter: tuple[int, int]) -> bool:
-    """Whether a node with the log ``candidate`` wins if both others have the log ``voter``."""
+    """Whether a Raft candidate wins an election among three nodes, given the nodes' logs.
+
+    The candidate has the log ``candidate``, and both other nodes have the log ``voter``.
+    """
     cluster = Cluster(PROTOCOLS["raft"](nodes=3, logs=[candidate, voter, voter]), seed=1)
     cluster.run(until=1)
     cluster.fire(1, "election")

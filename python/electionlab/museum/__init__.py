@@ -33,7 +33,7 @@ def _collect(*families: Sequence[Exhibit]) -> Exhibits:
     return Exhibits({exhibit.name: exhibit for exhibit in every})
 
 
-#: Every exhibit by name, ordered by group.
+#: Every documented bug (exhibit) by name, ordered by the exhibit's `group`.
 EXHIBITS: Exhibits = _collect(
     raft.EXHIBITS, raft_log.EXHIBITS, services.EXHIBITS, classics.EXHIBITS
 )

@@ -1,4 +1,4 @@
-"""Exhibits about Bully, rings and Paxos, including mistakes in textbooks."""
+"""Documented bugs and textbook mistakes in Bully, ring elections and Paxos."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An exhibit combines a story, a protocol with and without a bug, and a property to check."""
+"""Defines `Exhibit`, a documented election bug that the model checker can reproduce."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Plots an exhibit's failing run above the same steps of the repaired protocol."""
+"""Plots the failing run of a documented bug above the same steps of the repaired protocol."""
 
 from __future__ import annotations
 
@@ -51,7 +51,8 @@ def plot_shown(
         cluster = run.cluster()
         cluster.run(until=end_ms)
         plot_space_time(cluster.trace, ax=one)
-        # Fade out the part of the repaired run in which the steps could not be replayed.
+        # If the repaired protocol could not replay all steps, fade out its plot from the point
+        # where the replay stopped.
         if run is beside.run and beside.refused is not None:
             one.axvspan(run.trace.end_ms, end_ms, color="white", alpha=0.85, zorder=100)
         if beside.parts is not None:

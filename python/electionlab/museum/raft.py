@@ -1,4 +1,4 @@
-"""Failures of Raft and of systems that elect as Raft does."""
+"""Documented election bugs in Raft and in systems with Raft-like elections."""
 
 from __future__ import annotations
 
@@ -72,8 +72,8 @@ def _waiting(node: Mapping[str, Any]) -> int:
 # --- search settings ------------------------------------------------------------------------------
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
-#: With IN_TIME, every message takes one tick of 10 ms. With the Raft options in COARSE, a leader
-#: sends two heartbeats within the shortest election timeout.
+#: With the timing model IN_TIME, every message takes one tick of 10 ms. With the Raft options
+#: COARSE, a leader sends two heartbeats within the shortest election timeout.
 IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 
@@ -552,9 +552,9 @@ _LEADERLESS = (
 # --- reads ----------------------------------------------------------------------------------------
 
 _LEASED: dict[str, Any] = {**COARSE, "reads": "lease"}
-#: The times are chosen to be whole ticks of 20 ms on drifting clocks. The leader's clock runs at
-#: 0.8 times real speed, so its heartbeat interval is one tick. A follower's clock runs at 1.2 times
-#: real speed, so its timeout is two ticks.
+#: Raft options for a check with drifting clocks, in which time advances in ticks of 20 ms. The
+#: leader's clock runs at 0.8 times real speed, so its heartbeat interval of 16 ms is exactly one
+#: tick. A follower's clock runs at 1.2 times real speed, so its timeout of 48 ms is two ticks.
 _ON_CLOCKS: dict[str, Any] = {
     "election_timeout_ms": 48,
     "heartbeat_interval_ms": 16,

@@ -1,4 +1,4 @@
-"""Failures of Raft's log, membership changes and snapshots."""
+"""Documented bugs in Raft's log replication, membership changes and snapshots."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Exhibits about leases, locks and coordination services."""
+"""Documented bugs in elections that use leases, locks or a coordination service."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ from electionlab.protocols.catalog import (
     ZkRecipe,
 )
 
-#: Session settings under which no session expires without a fault, as long as messages take 100 ms.
+#: ZooKeeper session settings for the checks below. If every message takes 100 ms, only a fault can
+#: make a session expire.
 _SESSIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,
@@ -27,7 +28,8 @@ _SESSIONS: dict[str, Any] = {
 }
 _IN_TIME = Timing(tick_ms=100, one_way_delay_ms=100)
 _ONE_PAUSE = Budget(pauses=1)
-#: Cuts node 1 off from the other node and from the service, for a while or forever.
+#: A fault budget that allows one partition, which cuts node 1 off from node 2 and from the service
+#: (node 3). The partition may heal or may last forever.
 _CUT_OFF = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
 _IN_SECONDS = Timing(tick_ms=250, one_way_delay_ms=250, until_ms=8000)
 

@@ -1,4 +1,4 @@
-"""Common mistakes in lecture notes on leader election, with the exhibits that refute them."""
+"""Lists common mistakes in lecture notes on leader election, with their corrections."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ class Mistake:
         return not self.exhibits and not self.pages
 
 
-# Each entry has the claim, its correction after "=>", and the source after "--". The brackets list
-# the exhibits and pages that demonstrate it.
+# Each entry has a mistaken claim, its correction after "=>", and the source after "--". Square
+# brackets list the museum exhibits and documentation pages that demonstrate the mistake.
 _MISTAKES = """
 Bully: B(2) sends ELECTION to A(1), A answers because B is higher, so B leads.
 => ELECTION goes to higher nodes only, and an answer means that the sender has lost.

@@ -1,4 +1,4 @@
-"""The base class of real clusters, which starts members, injects faults and reads their logs."""
+"""The base class for clusters of real servers. It starts them, injects faults and reads logs."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _WAIT_POLL_S = 0.02
-#: How often servers that this process did not start are asked for their role, in seconds.
+#: The interval in seconds at which this process asks external servers for their role. A server is
+#: external if this process did not start it.
 _STATUS_POLL_S = 0.05
 
 
@@ -55,10 +56,10 @@ class RealCluster(ABC):
 
     _format: Format
     protocol = ""
-    #: The time limit for starting all members.
+    #: The time limit for starting all members, in seconds.
     start_within_s = 60.0
-    #: The simulated slow disk delays syncs only for files whose names end with this suffix. An
-    #: empty suffix matches all files.
+    #: If the cluster simulates a slow disk, fsync is delayed only for files whose names end with
+    #: this suffix. An empty suffix matches all files.
     _slowed_suffix = ""
 
     def __init__(
@@ -115,7 +116,10 @@ class RealCluster(ABC):
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
-        """Returns a member's role, leader and epoch after a log event, or None if unchanged."""
+        """Returns a member's role, leader and epoch after a line in its log.
+
+        Returns None if the line changes none of these.
+        """
 
     @abstractmethod
     def status(self, node: int) -> tuple[str, int, int]:
@@ -127,7 +131,7 @@ class RealCluster(ABC):
     # --- start and stop ---------------------------------------------------------------------------
 
     def start(self) -> Self:
-        """Starts all members and waits until they serve.
+        """Starts all members and waits until they can serve clients.
 
         Raises:
             NotInstalledError: The server is not installed.
@@ -243,8 +247,8 @@ class RealCluster(ABC):
     def _launch(self, node: int) -> None:
         argv, delay = self._argv(node), self._delay_file(node)
         if "write_delay_ms" in self.system:
-            # Set the initial delay only on the first launch, so that a restart keeps a delay that
-            # `set_disk` has changed.
+            # Write the configured disk delay only at the member's first launch. Otherwise a restart
+            # would undo a later call to `set_disk`.
             if not delay.exists():
                 slow_disk.set_delay(delay, self.system["write_delay_ms"])
             script = [sys.executable, "-I", "-S", slow_disk.__file__]
@@ -344,9 +348,9 @@ class RealCluster(ABC):
         self._paused.discard(node)
 
     def set_disk(self, node: int | str, write_delay_ms: float) -> int:
-        """Sets how long a member's disk syncs take, including syncs that are already waiting.
+        """Sets how long a member's fsync calls take. Calls in progress get the new delay too.
 
-        A very long delay stalls the disk, and a short one ends the stall.
+        A very long delay stalls the disk. Set a short delay to end the stall.
 
         Returns:
             The member's number.
@@ -384,7 +388,7 @@ class RealCluster(ABC):
         self._record("partition", fields={"groups": sides})
 
     def cut(self, sender: int, receiver: int, *, both_ways: bool = False) -> None:
-        """Cuts a link in one or both directions. Data that is sent on it is held back.
+        """Cuts a link in one or both directions. The proxy holds back any data sent on the link.
 
         Raises:
             ValueError: A member is unknown, or the cluster has no proxies.
@@ -417,7 +421,7 @@ class RealCluster(ABC):
         return (time.monotonic_ns() - self._began_mono_ns) / 1e6
 
     def _observations(self, node: int) -> list[RoleObservation]:
-        """The role changes in a member's log so far. Each line is parsed only once."""
+        """Returns the role changes in a member's log so far. Each log line is parsed only once."""
         if self.external:
             return self._read.get(node, (0, []))[1]
         read, observations = self._read.get(node, (0, []))
@@ -432,7 +436,10 @@ class RealCluster(ABC):
 
     @property
     def leader(self) -> RealLeader | None:
-        """The running member with the highest epoch that claims to be leader, or None."""
+        """The member that claims to be leader, or None. Crashed and paused members are ignored.
+
+        If several members claim to be leader, the one with the highest epoch is returned.
+        """
         if not self._running:
             raise ServerError("the cluster is not running: use it as `with ... as cluster:`")
         found: list[RealLeader] = []

@@ -1,7 +1,8 @@
 """The script for one client process that competes for leadership in a `Contest`.
 
-It campaigns, and then works for as long as it leads. It prints each event as a JSON line, with the
-time on the monotonic clock that all processes share. SIGUSR1 makes it resign, and SIGTERM ends it.
+The process runs for election, and then does simulated work for as long as it leads. It prints each
+event as a JSON line, with a time from the monotonic clock that all processes share. SIGUSR1 makes
+the process resign, and SIGTERM ends it.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from typing import Any
 
 
 def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
-    """Prints an event that happened at ``at_ns``, which is now by default."""
+    """Prints an event as a JSON line. Its time is ``at_ns``, or the current time by default."""
     mono_ns = time.monotonic_ns() if at_ns is None else at_ns
     # Write the whole line in one call, so that it cannot interleave with a line from the thread
     # that renews the lease.
@@ -25,16 +26,19 @@ def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
 
 
 class KazooRenewalLogger(logging.Handler):
-    """Logs a renewal whenever kazoo sends a request, because any request renews the session."""
+    """A logging handler that reports each kazoo request as a renewal of the ZooKeeper session.
+
+    ZooKeeper renews a session on every request, not only on pings.
+    """
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Logs a renewal if the record is kazoo's notice that it sends a request or a ping."""
+        """Logs a session renewal if kazoo's log record says that it is sending a request."""
         if str(record.msg).startswith("Sending request"):
             log("renews")
 
 
 def make_election(plan: dict[str, Any]) -> Any:
-    """Creates the election client that ``plan["recipe"]`` names, with renewal logging."""
+    """Creates the election client named by ``plan["recipe"]``, and makes it log its renewals."""
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
         from electionlab.real.recipes import flawed
@@ -94,7 +98,10 @@ def describe(error: Exception, endpoints: list[str]) -> str:
 
 
 def contend(plan: dict[str, Any]) -> None:
-    """Campaigns and works until the process receives SIGTERM."""
+    """Competes for leadership in a loop, and writes to the storage while this process leads.
+
+    The loop runs until the process receives SIGTERM.
+    """
     requests: list[str] = []
     signal.signal(signal.SIGUSR1, lambda *_: requests.append("resign"))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))

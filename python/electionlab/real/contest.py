@@ -1,4 +1,4 @@
-"""Real processes that compete for leadership on real servers, and the storage they write to."""
+"""Runs real client processes that compete for leadership and write to a shared storage."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _CONTENDER = Path(__file__).with_name("contender.py")
-#: The names of the client-side election algorithms (recipes), and the service that each runs on.
+#: Maps the name of each client-side election algorithm (recipe) to the service that it uses.
 RECIPES = {
     "etcd": "etcd",
     "zookeeper": "zookeeper",
@@ -42,7 +42,7 @@ RECIPES = {
 
 @dataclasses.dataclass(frozen=True)
 class Write:
-    """One write that reached the storage.
+    """One write request that a leader sent to the shared storage, and the storage's decision.
 
     Attributes:
         sent_ms: When it left the contender, in ms since the contest's start.
@@ -121,7 +121,7 @@ class Storage:
 
 @dataclasses.dataclass(frozen=True)
 class ContenderEvent:
-    """One line of a contender's log.
+    """One event from the log of a contender, which is a process that competes for leadership.
 
     Attributes:
         mono_ns: When it happened, on the machine's monotonic clock.
@@ -356,8 +356,8 @@ class Contest:
 
         def try_to_pause() -> bool:
             nonlocal paused
-            # Look up the leader again on each try, because it may change while we wait for it to
-            # start working.
+            # Look up the leader again on each try, because another contender may have taken over
+            # since the previous try.
             for contender in self.leaders[-1:] if node == "leader" else [paused]:
                 if before_write and not is_working(contender):
                     continue
@@ -366,8 +366,8 @@ class Contest:
                     paused = contender
                     self._record("pause", paused, at_ns=when["mono_ns"])
                     return True
-                # The contender had already finished its work when it was frozen, so resume it and
-                # try again.
+                # The contender was frozen too late, after it had already begun its write. Resume it
+                # and try again.
                 self.processes.signal(f"contender{contender}", signal.SIGCONT)
             return False
 
@@ -389,7 +389,7 @@ class Contest:
         return node
 
     def cut_off(self, node: int | str = "leader") -> int:
-        """Silently blocks all traffic between a contender and the servers; returns its number.
+        """Silently cuts a contender off from the servers, and returns the contender's number.
 
         Raises:
             ValueError: The contest was created without ``partitions=True``.
@@ -411,7 +411,7 @@ class Contest:
     # --- observing --------------------------------------------------------------------------------
 
     def _events_of(self, node: int) -> list[ContenderEvent]:
-        """A contender's events so far. Each line of its log is parsed only once."""
+        """Returns the events that a contender has logged so far. Each line is parsed only once."""
         read, found = self._read.get(node, (0, []))
         lines, read = new_lines(self.processes.log(f"contender{node}"), read)
         for line in lines:
@@ -435,7 +435,10 @@ class Contest:
 
     @property
     def leaders(self) -> list[int]:
-        """The contenders that consider themselves leader, even if paused, ordered by token."""
+        """The contenders that consider themselves leader, sorted by fencing token.
+
+        Paused contenders are included.
+        """
         codes = self.processes.exit_codes()
         tokens: dict[int, int] = {}
         for node in range(1, self.nodes + 1):
@@ -455,7 +458,7 @@ class Contest:
     def _wait(
         self, condition: Callable[[], T], within_s: float, failure: str, every_s: float = 0.01
     ) -> T:
-        """Polls a condition, and returns its first true value."""
+        """Calls ``condition`` repeatedly until it returns a true value, and returns that value."""
         deadline = time.monotonic() + within_s
         while not (result := condition()):
             if time.monotonic() > deadline:
@@ -519,7 +522,7 @@ class Contest:
 
     @property
     def crash_takeovers(self) -> list[Takeover]:
-        """The leader crashes after which another contender took over."""
+        """A `Takeover` for each time that a leader crashed and another contender replaced it."""
         if self._processes is None and hasattr(self, "_final_takeovers"):
             return self._final_takeovers
         event = self.events
@@ -537,7 +540,7 @@ class Contest:
 
     @property
     def trace(self) -> ObservedTrace:
-        """A trace of the events so far, in which each leader's fencing token is its epoch."""
+        """A trace of the contest so far. The trace shows each fencing token as an epoch."""
         if self._processes is None:
             if not hasattr(self, "_final_trace"):
                 raise ServerError("the contest was never started")

@@ -70,8 +70,8 @@ class EtcdCluster(RealCluster):
         self.pre_vote = bool(pre_vote)
         self.durable = bool(durable)
         self.server = discovery.etcd(program)
-        # etcd has the flag --unsafe-no-fsync only from version 3.4.10, so older versions always
-        # wait for the disk.
+        # The flag --unsafe-no-fsync was added in etcd 3.4.10. Older versions always wait for the
+        # disk.
         has_flag = [int(n) for n in re.findall(r"\d+", self.server.version)[:3]] >= [3, 4, 10]
         syncs = self.durable or write_delay_ms is not None
         self._no_fsync = ("--unsafe-no-fsync",) if has_flag and not syncs else ()
@@ -86,7 +86,7 @@ class EtcdCluster(RealCluster):
 
     @property
     def min_ttl_s(self) -> int:
-        """The shortest lease that etcd grants, in seconds: 1.5 election timeouts, rounded up.
+        """The shortest lease that etcd grants, in seconds. It is 1.5 election timeouts, rounded up.
 
         Raises:
             ServerError: The servers were not started here, so their settings are unknown.
@@ -140,7 +140,7 @@ class EtcdCluster(RealCluster):
         ]  # fmt: skip
 
     def is_ready(self, node: int) -> bool:
-        """Whether a member knows a leader."""
+        """Whether a member knows which member is the leader."""
         try:
             return self.status(node)[1] != 0
         except GatewayError:

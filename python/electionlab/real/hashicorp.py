@@ -104,7 +104,7 @@ class HashicorpCluster(RealCluster):
         return role.lower(), int(leader[0].removeprefix("member")) if leader else 0, int(term)
 
     def is_ready(self, node: int) -> bool:
-        """Whether a member knows a leader."""
+        """Whether a member knows which member is the leader."""
         try:
             return self.status(node)[1] != 0
         except OSError:

@@ -92,7 +92,7 @@ class ZooKeeperEnsemble(RealCluster):
         return 2 * self.tick_ms
 
     def expired_ns(self, after_ns: int) -> int | None:
-        """The time of the first session expiry logged after ``after_ns``, or None.
+        """Returns when a server first logged a session expiry after ``after_ns``, or None.
 
         Both times are on the machine's monotonic clock.
         """
@@ -182,8 +182,8 @@ class ZooKeeperEnsemble(RealCluster):
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
         if self.nodes == 1:
-            # A standalone server holds no elections, so it counts as leader in epoch 0 as soon as
-            # it listens.
+            # A standalone ZooKeeper server holds no elections. It counts as the leader of epoch 0
+            # as soon as it listens for clients.
             return (
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
             )

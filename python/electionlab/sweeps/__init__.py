@@ -1,4 +1,4 @@
-"""Parameter sweeps, which repeat an experiment for many parameter values and summarise it.
+"""Parameter sweeps, which repeat an experiment with many settings and summarise the results.
 
 `electionlab.sweep` runs many trials at each point (one combination of parameter values) and returns
 a `Sweep`. `grid`, `zipped` and `latin_hypercube` choose the points, and `Precision` chooses the

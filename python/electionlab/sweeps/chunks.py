@@ -32,8 +32,8 @@ FLAGS = ("measured", "censored", "violated")
 #: threads. LONG_S applies with another executor or a journal file, because each chunk then has more
 #: overhead.
 SHORT_S, LONG_S = 0.04, 0.4
-#: The first batch of trials (chunk) of a point has FIRST_TRIALS trials. A later chunk has at most
-#: GROWTH times as many trials as the largest chunk so far.
+#: A point (one combination of parameter values) runs its trials in batches. The first batch has
+#: FIRST_TRIALS trials. A later batch has at most GROWTH times as many as the largest so far.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
 #: How many times a batch of trials is retried after its worker process has died.
@@ -44,7 +44,7 @@ POLL_S, LAST_S = 0.01, 0.06
 
 
 def _run_trial(work: Work, seed: int, trial: int) -> dict[str, Any]:
-    """Runs one trial with the user's function, which gets either a cluster or a seed."""
+    """Runs one trial by calling the user's function with a cluster or with a seed."""
     assert work.function is not None
     cluster = None if work.driven is None else work.cluster(seed, trial)
     found = work.function(seed + trial if cluster is None else cluster, **work.parameters)
@@ -123,8 +123,8 @@ class Progress:
 
     point: Point
     first: int
-    #: The end (exclusive) of the range of trial numbers to run. If the caller asked for a
-    #: precision, the target is raised until the estimate is precise enough.
+    #: The trials with numbers from `first` up to, but not including, `target` are to be run. If the
+    #: caller asked for a precision, `target` grows until the estimate is precise enough.
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)
@@ -135,7 +135,7 @@ class Progress:
     def plan(self) -> None:
         """Recomputes the ranges of trials that still have to run.
 
-        Call this only while none of the point's trials is running.
+        Call this only while no trial with these parameter values is running.
         """
         self.open_ranges = []
         at = self.first

@@ -42,7 +42,7 @@ class Estimate:
 
     @property
     def relative_half_width(self) -> float:
-        """Half the interval's width divided by the estimate, or inf if that is undefined."""
+        """Half the width of the confidence interval divided by `value`, or inf if undefined."""
         half = (self.high - self.low) / 2
         if half == 0:
             return 0.0
@@ -54,7 +54,7 @@ class Estimate:
 
 
 def level_of(statistic: Any) -> float | None:
-    """Returns the probability of a quantile, such as 0.5 for "median" or 0.99 for "p99".
+    """Returns the level of a named quantile, such as 0.5 for "median" or 0.99 for "p99".
 
     A float is returned unchanged. Returns None if the statistic is not a quantile.
     """
@@ -73,7 +73,7 @@ def level_of(statistic: Any) -> float | None:
 
 
 def check_statistic(statistic: Any) -> None:
-    """Checks that a statistic is valid.
+    """Checks that ``statistic`` is a known name, a probability or a function.
 
     Raises:
         ValueError: The statistic is invalid. The message says what is allowed.
@@ -139,7 +139,8 @@ def _bootstrap(
     if known.size < 2:
         return value, math.nan, math.nan
     with warnings.catch_warnings():
-        # SciPy warns if all values are equal, but the interval is then correctly a single point.
+        # Silence SciPy's warning about a sample whose values are all equal. The interval then has
+        # zero width, which is correct.
         warnings.simplefilter("ignore")
         interval = stats.bootstrap(
             (known,),

@@ -30,15 +30,15 @@ def simulate_failovers(
 ) -> tuple[NDArray[np.float64], tuple[int, ...]]:
     """Simulates trials in which the leader crashes at a random time.
 
-    Returns the downtimes in ms, and by how much each failover raised the epoch. Trials that find no
-    leader are left out.
+    Returns the downtime of each trial in ms, and the increase of the epoch number in each trial.
+    Trials that end without a leader are left out.
     """
 
     def play(run: int) -> dict[str, float]:
         moments = random.Random(run)
         cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
-        # Restart the competing clients at random times, so that their lease renewals are not in
-        # phase with the periodic expiry check of the lease service.
+        # Restart the clients that compete for the lease at random times. Otherwise their renewals
+        # would be in phase with the lease service's periodic check for expired leases.
         for node in range(1, contenders + 1):
             cluster.crash(node)
         for node in range(1, contenders + 1):

@@ -31,7 +31,7 @@ Array = npt.NDArray[np.float64]
 
 
 def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> float:
-    """The mean of the earliest of several independent, uniform timeouts.
+    """The expected value of the earliest of several independent, uniformly random timeouts.
 
     Args:
         waiting: The number of timeouts, at least 1.
@@ -51,7 +51,7 @@ def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> 
 
 
 def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
-    """The probability that an election's first term has no winner, given a constant delay.
+    """The probability of a split vote in the first term, if the message delay is constant.
 
     Every node that times out before it hears from the first candidate also runs for election. The
     others vote for the first candidate. The election fails if there are at least c candidates,
@@ -83,7 +83,9 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
 
 
 def chang_roberts_messages(nodes: int) -> float:
-    """The mean message count of Chang-Roberts over all ring orders, if every node starts.
+    """The mean number of messages in a Chang-Roberts election that every node initiates.
+
+    The mean is taken over all orders of the nodes on the ring.
 
     Args:
         nodes: The number of members, at least 1.
@@ -103,8 +105,9 @@ def chang_roberts_messages(nodes: int) -> float:
 def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
     """The mean number of SWIM protocol periods until some member probes a crashed member.
 
-    Assumes that no message is lost and that the crash happens at the start of a period. The period
-    of the first probe is included, because the member is suspected at its end.
+    Assumes that no message is lost and that the crash happens at the start of a period. The count
+    includes the period of the first probe, because the crashed member is suspected only when that
+    period ends.
 
     Args:
         nodes: The number of members, including the crashed one. At least 2.
@@ -188,9 +191,9 @@ def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Arra
 
 
 def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
-    """Returns a delay's survival function P(delay > x), and the points where it is not smooth.
+    """Returns the survival function P(delay > x), and the values of x where it is not smooth.
 
-    Both x and those points are in ms.
+    All times are in ms.
     """
     spec = dict(delay.spec)
     kind, low = spec["kind"], float(spec.get("min_ms", 0.0))
@@ -205,8 +208,8 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     if kind == "empirical":
         known = np.asarray(spec["quantiles_ms"], dtype=np.float64)
         levels = np.linspace(0.0, 1.0, known.size)
-        # Equal quantiles form a point mass, where the survival function jumps. A delay that equals
-        # x does not count as greater than x.
+        # If several quantiles are equal, that exact delay has a nonzero probability, so the
+        # survival function P(delay > x) jumps there. The inequality is strict.
         atoms, first = np.unique(known[::-1], return_index=True)
         at_most = levels[::-1][first]
         least = levels[np.unique(known, return_index=True)[1]]
@@ -417,7 +420,7 @@ class Setting:
 
     @property
     def lost_at_ms(self) -> float:
-        """The mean time at which the initial leader crashes, or NaN for other experiments."""
+        """The mean time of the initial leader's crash, or NaN if no such crash is scheduled."""
         moments = self.definition["experiment"].get("moments", [])
         crash = len(moments) == 1 and moments[0]["action"].get("action") == "crash"
         if not crash or not self.definition["config"].get("initial_leader"):
@@ -462,7 +465,7 @@ def _split_vote(point: Setting) -> float:
 
 
 def _chang_roberts(point: Setting) -> float:
-    """The mean message count of Chang-Roberts over all ring orders."""
+    """The mean number of messages in a Chang-Roberts election, or NaN for other protocols."""
     return chang_roberts_messages(point.nodes) if point.protocol == "chang_roberts" else math.nan
 
 

@@ -17,8 +17,8 @@ Interval = tuple[float, float]
 
 _TAIL = (1 - CONFIDENCE) / 2
 _UNKNOWN: Interval = (math.nan, math.nan)
-# With fewer events or trials than this, the variance between trials is unreliable, so `of_rate`
-# treats the total as a Poisson count.
+# The variance between trials is unreliable if there are fewer than _FEW_EVENTS events or fewer than
+# _FEW_TRIALS trials. `of_rate` then treats the total as a Poisson count.
 _FEW_EVENTS = 30
 _FEW_TRIALS = 10
 
@@ -58,7 +58,7 @@ def of_share(hits: int, trials: int) -> Interval:
 
 
 def of_mean(values: npt.ArrayLike) -> Interval:
-    """Student's t interval (1908) for a mean. NaN with fewer than two values."""
+    """Student's t confidence interval (1908) for a mean, or NaN for fewer than two values."""
     known = np.asarray(values, dtype=np.float64)
     if known.size < 2:
         return _UNKNOWN
@@ -69,7 +69,7 @@ def of_mean(values: npt.ArrayLike) -> Interval:
 
 
 def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -> Interval:
-    """An interval for the mean of bounded values that stays between `low` and `high`.
+    """A confidence interval for a mean. Its limits never leave the range `low` to `high`.
 
     It applies Student's t on an unbounded scale, by the delta method. The scale is the logit of the
     mean's position between `low` and `high`, or the logarithm of its distance from `low` if `high`
@@ -89,7 +89,7 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
     if math.isinf(high):
         half /= mean - low
         if half > 700:
-            # math.exp(half) could overflow, and such a wide interval says nothing anyway.
+            # Return the widest possible interval, because math.exp(half) could overflow.
             return low, math.inf
         return low + (mean - low) * math.exp(-half), low + (mean - low) * math.exp(half)
     place = (mean - low) / (high - low)
@@ -103,7 +103,9 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
 
 
 def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
-    """An interval for a quantile of any continuous distribution, from order statistics.
+    """A confidence interval for a quantile, from order statistics.
+
+    The interval is valid for any continuous distribution.
 
     The number of values below the quantile has a binomial distribution. If there are too few values
     for a 95 % limit, the smallest or largest value is used instead. Both limits are NaN if there
@@ -117,7 +119,7 @@ def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
 
 
 def of_count(count: int) -> Interval:
-    """The exact interval for a Poisson mean, from one count (Garwood 1936)."""
+    """The exact confidence interval for a Poisson mean, from one count (Garwood 1936)."""
     require("scipy")
     from scipy import stats
 
@@ -126,7 +128,9 @@ def of_count(count: int) -> Interval:
 
 
 def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
-    """An interval for events per unit of time, from counts in trials of length `span`.
+    """A confidence interval for the rate of events, given their count in each trial.
+
+    Each trial lasted `span` units of time.
 
     With few events or trials, the total is treated as one Poisson count. Otherwise the interval
     comes from the variation between trials, which also works if events come in bursts.
@@ -141,9 +145,10 @@ def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
 
 
 def of_ratio(above: npt.ArrayLike, below: npt.ArrayLike) -> Interval:
-    """A delta-method interval for sum(above) / sum(below) (Cochran, Sampling Techniques, 2.11).
+    """A confidence interval for sum(above) / sum(below), by the delta method.
 
-    Both limits are NaN if there are fewer than two trials, or if all of `below` is 0.
+    Both limits are NaN if there are fewer than two trials, or if all of `below` is 0. See Cochran,
+    Sampling Techniques, section 2.11.
     """
     y, x = np.asarray(above, dtype=np.float64), np.asarray(below, dtype=np.float64)
     if x.sum() == 0 or y.size < 2:

@@ -40,7 +40,10 @@ _MAX_JSON = 1 << 26
 
 
 class JournalError(ValueError):
-    """A file is not a journal, was altered, belongs to another sweep, or is in use."""
+    """The journal file cannot be used.
+
+    The file is not a journal, was altered, belongs to another sweep, or is in use.
+    """
 
 
 def _sum(*parts: bytes | memoryview) -> bytes:
@@ -93,7 +96,7 @@ def _columns(about: Mapping[str, Any], payload: memoryview, count: int) -> Colum
 
 
 class Journal:
-    """An open file of a sweep's finished trials, which this process has locked.
+    """The file in which a sweep saves its finished trials. It is locked while it is open.
 
     Args:
         path: The file.
@@ -171,7 +174,7 @@ class Journal:
         os.lseek(self._file, at, os.SEEK_SET)
 
     def _refuse_later_records(self, data: memoryview, at: int) -> None:
-        """Raises an error if another record follows an invalid record.
+        """Raises an error if another journal record follows the damaged one.
 
         A crash can damage only the last record, so such a file must have been altered.
         """
@@ -192,9 +195,10 @@ class Journal:
         os.fsync(self._file)
 
     def chunks(self) -> list[tuple[str, int, int, Columns]]:
-        """Hands over the batches of trials that the file held when it was opened.
+        """Returns the batches of trials that were in the file when it was opened.
 
-        Each is (point id, first trial, number of trials, columns). Later calls return nothing.
+        Each batch is (point id, first trial, number of trials, columns). Only the first call
+        returns the batches. Later calls return an empty list.
         """
         chunks, self._chunks = self._chunks, []
         return chunks

@@ -125,7 +125,7 @@ def _setting(values: Mapping[str, Any], without: Sequence[str] = ()) -> str:
 def plot_sweep_ecdf(
     result: Sweep, measure: str, *, ax: Axes | None = None, size: Size | None = None, **options: Any
 ) -> Axes:
-    """Draws the distribution of a measure, with one curve per point of the sweep.
+    """Draws the distribution of a measure, with one curve per combination of swept values.
 
     Args:
         result: A sweep with at most seven points. Use `Sweep.at` to select some.
@@ -207,7 +207,8 @@ def plot_sweep_lines(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes. A point is left out if too few of its trials finished to estimate it.
+        The axes. A parameter value is left out if too few of its trials finished to give an
+        estimate.
 
     Raises:
         ValueError: A name, measure, statistic or formula is unknown, or there are too many curves.
@@ -411,7 +412,7 @@ def _write_cells(
 ) -> str:
     """Writes each heat map cell's value and confidence interval into the cell, if they fit.
 
-    Returns the text to append to the caption, which is empty unless the intervals were written.
+    Returns a remark about the intervals for the caption, or "" if no intervals were written.
     """
     known = values[np.isfinite(values)]
     middle = (known.min() + known.max()) / 2 if known.size else 0.0

@@ -39,8 +39,8 @@ class Work:
     config: dict[str, Any]
     experiment: dict[str, Any]
     #: The user's function that runs each trial, or None if the C++ engine runs the trials. The
-    #: function receives a `Cluster` of the protocol in `driven`, or only a seed if `driven` is
-    #: None.
+    #: function receives a `Cluster` that runs the protocol `self.driven`. If `self.driven` is None,
+    #: the function receives a seed instead.
     function: Callable[..., Any] | None = None
     parameters: dict[str, Any] = dataclasses.field(default_factory=dict)
     driven: Protocol | UserProtocol | None = None
@@ -96,7 +96,7 @@ def canonical(value: Any) -> Any:
     """Normalises a setting so that equal settings have equal JSON, such as 5.0 and 5."""
     if isinstance(value, (str, bool)) or value is None:
         return value
-    # Handle plain dictionaries with string keys first, for speed, because they are the most common.
+    # This branch is only a shortcut for the most common case, a dict with string keys.
     if isinstance(value, dict) and all(type(key) is str for key in value):
         return {key: canonical(value[key]) for key in sorted(value)}
     if isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
@@ -123,7 +123,10 @@ def canonical_json(value: Any) -> str:
 
 
 def seed_of(seed: int, definition: str) -> int:
-    """Derives a point's 63-bit seed from the SHA-256 of ``sweep/<seed>/<definition>``."""
+    """Derives the 63-bit seed for one combination of swept values.
+
+    The seed is taken from the SHA-256 hash of ``sweep/<seed>/<definition>``.
+    """
     digest = hashlib.sha256(f"sweep/{seed}/{definition}".encode()).digest()
     return int.from_bytes(digest[:8], "big") >> 1
 
@@ -146,7 +149,7 @@ def shown(value: Any) -> Any:
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Base:
-    """The settings that all points of a sweep share, before the swept values override them."""
+    """The base settings of a sweep. Each combination of swept values overrides some of them."""
 
     protocol: Protocol | UserProtocol
     experiment: Experiment
@@ -176,7 +179,7 @@ def _renamed(error: ValueError, prefix: str) -> ValueError:
 
 
 def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) -> Any:
-    """Builds the protocol with the point's node count and options."""
+    """Builds the protocol for one combination of swept values, such as node count and options."""
     given = values.get("protocol", base.protocol)
     if isinstance(given, str):
         start = base.protocol
@@ -234,7 +237,7 @@ def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> 
 
 
 def _actions(faults: Any, parameters: Mapping[str, Any]) -> list[Any]:
-    """Returns a point's list of fault actions, calling ``faults`` if it is a function."""
+    """Returns the fault actions as a list. If ``faults`` is a function, it is called first."""
     if callable(faults):
         check_parameters("faults", faults, parameters)
         faults = faults(**parameters)
@@ -255,7 +258,7 @@ _PREFIXES = ("network", "machine", "experiment", "faults", "config", "options")
 
 
 def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, Any]]:
-    """Applies the swept values to the shared settings, to get the experiment for one point.
+    """Builds the experiment for one combination of swept values, on top of the base settings.
 
     Returns the arguments for running the experiment, and its description as plain data.
     """
@@ -328,7 +331,7 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
 def make_points(
     base: Base, over: Any, seed: int, *, common_random_numbers: bool
 ) -> tuple[Point, ...]:
-    """Builds and validates the points of a sweep.
+    """Builds and validates a `Point` for each combination of parameter values in ``over``.
 
     Raises:
         ValueError: A name or value is bad, or two points are the same; the message names it.

@@ -1,4 +1,4 @@
-"""The result of a sweep: its points, its trials, and statistics with confidence intervals."""
+"""The result of a sweep: parameter values, trials, and statistics with confidence intervals."""
 
 from __future__ import annotations
 
@@ -63,9 +63,10 @@ class Sweep:
     version: str
     common_random_numbers: bool
     interrupted: bool
-    # The results of each point, as batches of (number of the first trial, columns) in trial order.
+    # One entry for each element of `points`. An entry lists that point's batches of trials in
+    # order, and each batch is (number of its first trial, columns of results).
     _chunks: tuple[tuple[tuple[int, Columns], ...], ...]
-    # Each column that has been requested so far, concatenated over all points.
+    # Caches the result columns by name. A cached column holds the trials of all `points`.
     _cache: dict[str, Array] = dataclasses.field(default_factory=dict)
 
     @classmethod
@@ -79,7 +80,11 @@ class Sweep:
         common_random_numbers: bool = False,
         interrupted: bool = False,
     ) -> Sweep:
-        """Builds a result from each point's finished batches of trials, given in trial order."""
+        """Builds a `Sweep` from finished trials.
+
+        ``chunks[i]`` lists the batches of trials of ``points[i]``, in the order of their trial
+        numbers.
+        """
         return cls(
             tuple(points),
             seed,
@@ -103,7 +108,7 @@ class Sweep:
 
     @property
     def trials(self) -> tuple[int, ...]:
-        """How many trials each point has."""
+        """The number of trials for each combination of parameter values in `points`."""
         return tuple(sum(len(t["measured"]) for _, t in each) for each in self._chunks)
 
     def __len__(self) -> int:
@@ -122,7 +127,7 @@ class Sweep:
         return (self[number] for number in range(len(self.points)))
 
     def __getitem__(self, number: int) -> Sweep:
-        """Returns the point with this index as a `Sweep` of its own, without copying its data."""
+        """Returns a `Sweep` with only the trials of ``points[number]``. No data is copied."""
         if not isinstance(number, (int, np.integer)) or not (
             -len(self.points) <= number < len(self.points)
         ):
@@ -145,7 +150,7 @@ class Sweep:
         )
 
     def at(self, **values: Any) -> Sweep:
-        """Selects the points that have the given parameter values, as a new `Sweep`.
+        """Returns a new `Sweep` with only the trials that ran with the given parameter values.
 
         Args:
             values: The values by name. Write a dot as two underscores, as in
@@ -175,7 +180,7 @@ class Sweep:
         )
 
     def column(self, name: str, *, point: int | None = None, measured: bool = False) -> Array:
-        """Returns one measure for all trials, ordered by point, as a read-only view.
+        """Returns one measure of all trials as a read-only array, in the order of `points`.
 
         Args:
             name: One of `measures`, or "trial" or "point" for their numbers.
@@ -227,7 +232,7 @@ class Sweep:
 
     @property
     def digest(self) -> str:
-        """A hash of all points and trials as 64 hex digits. Equal results have equal digests."""
+        """A hash of all settings and trials as 64 hex digits. Equal results have equal digests."""
         found = hashlib.sha256(canonical_json([self._about(), self.measures]).encode())
         for name in ("point", "trial", *self.measures):
             column = self.column(name)
@@ -239,7 +244,7 @@ class Sweep:
     def estimate(
         self, measure: str, statistic: Statistic = "median", *, point: int = 0
     ) -> Estimate:
-        """Estimates a statistic at one point, with its 95% confidence interval.
+        """Estimates a statistic and its 95% confidence interval for one element of `points`.
 
         Args:
             measure: The name of the measure.
@@ -258,7 +263,7 @@ class Sweep:
         return estimate(self.column(measure, point=point, measured=True), statistic, seed=self.seed)
 
     def estimates(self, measure: str, statistic: Statistic = "median") -> pd.DataFrame:
-        """Returns a DataFrame with the swept values and the `estimate` for every point.
+        """Returns a DataFrame with each combination of swept values and its `estimate`.
 
         Raises:
             ValueError: There is no such measure or statistic.
@@ -282,7 +287,7 @@ class Sweep:
         return pd.concat([self._swept(), pd.DataFrame(lines)], axis=1)
 
     def ecdf(self, measure: str, *, point: int = 0) -> tuple[Array, Array]:
-        """The empirical distribution function of a measure at one point.
+        """The empirical distribution function of a measure, for one element of `points`.
 
         Returns:
             The distinct values in ascending order, and the fraction of trials at or below each. The
@@ -296,7 +301,7 @@ class Sweep:
     # --- tables -----------------------------------------------------------------------------------
 
     def _swept(self) -> pd.DataFrame:
-        """Returns the swept values as a table with one row per point."""
+        """Returns a table with one row for each combination of swept parameter values."""
         require("pandas")
         import pandas as pd
 
@@ -367,7 +372,8 @@ class Sweep:
     def _asked(self) -> list[str]:
         """Returns the measures that `to_frame` shows by default.
 
-        These are the measures that the caller selected, or two main ones if all were kept.
+        These are the measures that the caller selected. If the sweep kept all measures, they are
+        elected_ms and agreed_ms.
         """
         if set(self.measures) == set(trial_measures):
             return ["elected_ms", "agreed_ms"]
@@ -478,7 +484,7 @@ class Sweep:
     # --- joining ----------------------------------------------------------------------------------
 
     def __add__(self, other: Any) -> Sweep:
-        """Combines two results into one that has the points and trials of both.
+        """Combines two sweep results into one that has the parameter values and trials of both.
 
         Raises:
             ValueError: Seed, version, measures or swept names differ, or both have the same trials.
@@ -518,7 +524,7 @@ class Sweep:
     # --- plots ------------------------------------------------------------------------------------
 
     def plot_ecdf(self, measure: str, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Plots a measure's distribution at every point; see `electionlab.sweeps.plot`."""
+        """Plots a measure's distribution for each setting; see `electionlab.sweeps.plot`."""
         from electionlab.sweeps.plot import plot_sweep_ecdf
 
         return plot_sweep_ecdf(self, measure, ax=ax, **options)

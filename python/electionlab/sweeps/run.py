@@ -35,15 +35,14 @@ from electionlab.sweeps.result import Sweep
 if TYPE_CHECKING:
     import os
 
-#: By default, the stopping rule `Precision` doubles a point's number of trials at most this many
-#: times.
+#: The default limit on how often the stopping rule `Precision` doubles the number of trials.
 MAX_DOUBLINGS = 10
 
 
 @explained
 @dataclasses.dataclass(frozen=True)
 class Precision:
-    """A stopping rule that adds trials to a point until an estimate is precise enough.
+    """A stopping rule for a sweep, which adds trials until an estimate is precise enough.
 
     The rule is checked after ``trials`` trials, and again each time that number has doubled, up to
     the limit. So the number of trials depends only on their outcomes, never on speed or order.
@@ -261,7 +260,7 @@ def _run_points(
     until: Precision | None = None,
     journal: Journal | None = None,
 ) -> Sweep:
-    """Runs the trials of all points, and returns the results.
+    """Runs the trials for every combination of parameter values, and returns the results.
 
     Both `sweep` and `for_each_seed` run their trials through this function.
     """
@@ -284,7 +283,7 @@ def _run_points(
 
 
 class _Run:
-    """Submits batches of trials to a runner until every point of the sweep has enough trials."""
+    """One execution of a sweep. It submits batches of trials until enough have finished."""
 
     def __init__(
         self,
@@ -314,7 +313,10 @@ class _Run:
                 known[point].chunks[first] = columns
 
     def kept(self, state: Progress) -> list[tuple[int, Columns]]:
-        """Returns a point's finished batches in order, trimmed to the requested trial numbers."""
+        """Returns the finished batches of trials in ``state``, in order.
+
+        Trials outside the requested range of trial numbers are cut off.
+        """
         found = []
         at = state.first
         for first, columns in sorted(state.chunks.items(), key=lambda item: item[0]):
@@ -331,7 +333,7 @@ class _Run:
         return sum(size_of(columns) for _, columns in self.kept(state))
 
     def _enough(self, state: Progress) -> bool:
-        """Returns whether a point needs no more trials, once its planned trials have finished.
+        """Returns whether ``state`` has enough trials. Call it after its planned trials finish.
 
         If the estimate is not yet precise enough, this doubles the planned number of trials.
         """
@@ -361,7 +363,8 @@ class _Run:
             if state.open_ranges or not self._enough(state):
                 waiting.append(state)
         self._finished = sum(self._done(state) for state in self._states)
-        # Points are taken from the end of the list, so reverse it to start with the first point.
+        # The loop below takes its work from the end of `waiting`, so reverse the list to run the
+        # parameter combinations in their original order.
         waiting.reverse()
         while waiting or self._runner.busy:
             while waiting and self._runner.busy < self._runner.slots:

@@ -1,4 +1,4 @@
-"""Chooses the points of a sweep, as a grid, as zipped lists or as a Latin hypercube.
+"""Chooses a sweep's parameter combinations as a grid, zipped lists or a Latin hypercube.
 
 >>> from electionlab.sweeps.samplers import grid, zipped
 >>> grid({"nodes": [3, 5], "network.loss_probability": [0, 0.1]})[1]
@@ -30,7 +30,7 @@ EXPERIMENTS: tuple[Any, ...] = (
     experiments.RollingRestart, experiments.Schedule, experiments.Watch,
 )  # fmt: skip
 
-#: The maximum number of points. A larger sweep is probably a mistake.
+#: The maximum number of parameter combinations in a sweep. More are probably a mistake.
 MAX_POINTS = 1_000_000
 
 

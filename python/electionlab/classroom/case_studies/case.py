@@ -1,4 +1,4 @@
-"""Defines a case study, which answers a question by measuring runs with and without a fix."""
+"""The classes that define a case study, which compares simulations with and without a fix."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ Fact = int | float | str
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Findings:
-    """The results of a case's runs.
+    """The measurements, example runs and plot panels that a case study produces.
 
     Attributes:
         facts: The measured values in display order. Each name includes its unit.
@@ -44,14 +44,14 @@ class Findings:
 
 
 def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Panel) -> Findings:
-    """Bundles a case's measured values, example runs and panels as `Findings`."""
+    """Bundles a case study's measured values, example runs and plot panels as `Findings`."""
     return Findings(facts=facts, clusters=clusters, panels=panels)
 
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class CaseResult:
-    """The result of running a case.
+    """The result of running a case study.
 
     Attributes:
         case: The case.
@@ -70,7 +70,7 @@ class CaseResult:
     panels: tuple[Panel, ...]
 
     def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
-        """Draws the case: its runs with and without the fix, one panel each.
+        """Draws the case study's runs with and without the fix, one panel each.
 
         Args:
             ax: As many axes as there are `panels`, or None for a new figure.
@@ -97,7 +97,7 @@ class CaseResult:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Case:
-    """A use case or a known hard case of leader election that can be run.
+    """A runnable case study, which shows a use of leader election or a situation where it fails.
 
     Attributes:
         name: Its key in `electionlab.classroom.cases`.
@@ -140,7 +140,7 @@ class Case:
 
 
 def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
-    """Returns a decorator that turns a function into a case.
+    """Returns a decorator that turns a function into a case study (`Case`).
 
     Args:
         text: Four paragraphs: "name (kind): title", the question, the story, and "Source: ...".
@@ -149,8 +149,8 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
 
     def decorate(play: Callable[[int, int], Findings]) -> Case:
-        # The decorator binds the function's name to the `Case`. Pickle looks functions up by name,
-        # so point it to the case's attribute `play`.
+        # Pickle finds a function by its qualified name. After decoration, that name refers to the
+        # `Case` object, so append ".play" to make the name refer to the function again.
         play.__qualname__ += ".play"
         return Case(
             name=name, title=title, kind=kind, question=question, story=story, play=play,

@@ -40,7 +40,7 @@ def _raft(
 def _split(
     name: str, seed: int, minority: Sequence[int], *, record: bool = True, **options: Any
 ) -> Cluster:
-    """Runs five nodes led by node 5, and partitions them for about a second."""
+    """Starts five nodes with node 5 as leader, and cuts ``minority`` off for about a second."""
     cluster = Cluster(make_protocol(name, 5, options), seed=seed, initial_leader=5, record=record)
     cluster.run(until=100.0 + seed % 50)
     cluster.partition(minority, [n for n in range(1, 6) if n not in minority])
@@ -169,7 +169,8 @@ def _partially_connected(
     return cluster
 
 
-#: Each median uses at most this many runs, because each run simulates ten seconds.
+#: The maximum number of runs per median in the case studies of partial connectivity. The limit is
+#: low because each run simulates ten seconds.
 _MAX_RUNS = 10
 
 
@@ -183,8 +184,8 @@ def _partial(
 ) -> Findings:
     """Measures each Raft variant on a partially connected network.
 
-    It counts leaderships and the share of time in which a majority acknowledges the leader, because
-    the final state alone would hide the problems.
+    The function counts how often a node became leader, and measures the share of the time in which
+    a majority acknowledges the leader. The final state alone would hide the problems.
     """
     runs = min(runs, _MAX_RUNS)
     facts: dict[str, Fact] = {"runs_of_medians": runs}
@@ -361,7 +362,8 @@ def _play_paused(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
-        # As the example, use the first seed for which the pause interrupts a job.
+        # For the example run, use the first seed with which the leader is paused in the middle of a
+        # job.
         clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
         facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
@@ -385,7 +387,10 @@ def _play_paused(seed: int, runs: int) -> Findings:
 
 
 def _mid_job(name: str, seed: int) -> int:
-    """Returns the first seed from `seed` on for which the pause interrupts a job, else `seed`."""
+    """Finds a seed with which the leader is paused in mid-job and later makes a stale write.
+
+    The search starts at `seed`, and returns `seed` itself if it finds none.
+    """
     for number in range(seed, seed + 40):
         if _stale(_paused_leader(name, "none", number, record=False)):
             return number
@@ -396,7 +401,7 @@ def _mid_job(name: str, seed: int) -> int:
 
 
 def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
-    """Runs a lease in which the holder's clock is slow and the lease manager's clock is fast.
+    """Runs the lease protocol with a slow clock on the holder and a fast one on the manager.
 
     The link between the two is cut after 3.5 s. The clocks drift by ``ppm``, and the holder allows
     for a drift of ``believed_ppm``.
@@ -566,7 +571,10 @@ def _two_in_one_term(cluster: Cluster) -> bool:
 
 
 def _lost_votes(seed: int) -> int:
-    """Returns the first seed from `seed` on where a lost disk gives two leaders, else `seed`."""
+    """Finds a seed with which a voter's lost disk leads to two leaders in one term.
+
+    The search starts at `seed`, and returns `seed` itself if it finds none.
+    """
     for number in range(seed, seed + 500):
         if _two_in_one_term(_voter_restart(True, number, record=False)):
             return number

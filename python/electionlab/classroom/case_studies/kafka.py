@@ -19,7 +19,7 @@ import dataclasses
 
 @dataclasses.dataclass
 class TopicPartition:
-    """One partition as its controller and its replicas see it.
+    """The state of one Kafka partition: its replicas, its leader and their record counts.
 
     Attributes:
         replicas: The brokers that store the partition, with the preferred leader first.
@@ -66,7 +66,7 @@ class TopicPartition:
             self.records[replica] = min(self.records[replica], kept)
 
     def shrink(self, gone: int) -> None:
-        """Removes a dead or lagging replica from the in-sync set, unless it is the last one."""
+        """Removes a replica from the set of in-sync replicas, but never removes the last one."""
         if len(self.in_sync) > 1:
             self.in_sync.discard(gone)
 

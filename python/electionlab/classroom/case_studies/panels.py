@@ -46,7 +46,7 @@ class Bars:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Shares:
-    """A panel with the cumulative distribution of a time over many runs.
+    """A plot panel that shows the cumulative distribution of a duration over many runs.
 
     Attributes:
         title: The panel's title, which states its finding.

@@ -1,4 +1,4 @@
-"""Case studies of the work that leaders are elected for, and of how elections affect it."""
+"""Case studies of how elections affect systems that need a leader, such as Kafka and YARN."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _FENCINGS = (("raft", "none"), ("raft", "token"), ("bully", "none"), ("bully", "
 
 
 def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
-    """Runs a cluster whose primary and one replica are cut off from the others for a second.
+    """Runs a database cluster, and cuts its primary and one replica off for a second.
 
     All nodes can still reach the shared storage.
     """
@@ -171,7 +171,7 @@ _TICK_MS = 10.0
 
 
 class _Brokers:
-    """A Kafka cluster: brokers that elect a controller, and partitions whose leaders it picks."""
+    """A simulated Kafka cluster. Its brokers elect a controller, which picks partition leaders."""
 
     def __init__(
         self, seed: int, partitions: Sequence[TopicPartition], *, record: bool = True
@@ -185,7 +185,7 @@ class _Brokers:
         self.lagging: set[int] = set()
         self.offline_ms = [0.0] * len(self.partitions)
         self.chosen = 0
-        # The leaders of each partition over time, as (from ms, to ms, broker).
+        # For each Kafka partition, the list of its leaders over time as (from ms, to ms, broker).
         self.held: list[list[tuple[float, float, str]]] = [[] for _ in self.partitions]
 
     def run(self, until: float) -> None:
@@ -237,7 +237,7 @@ class _Brokers:
 
 
 def _broker_dies(broker: int, seed: int, *, record: bool = True) -> _Brokers:
-    """Crashes a broker that leads one of three partitions. Broker 1 is also the controller."""
+    """Runs Kafka with three partitions, and crashes ``broker``. Broker 1 is the controller."""
     partitions = [TopicPartition((1, 2, 3)), TopicPartition((2, 3, 4)), TopicPartition((3, 4, 1))]
     brokers = _Brokers(seed, partitions, record=record)
     brokers.run(300.0 + seed % 50)
@@ -247,7 +247,10 @@ def _broker_dies(broker: int, seed: int, *, record: bool = True) -> _Brokers:
 
 
 def _last_in_sync_dies(unclean: bool, seed: int) -> _Brokers:
-    """Lets the followers fall behind, and then crashes the leader, the last replica in sync."""
+    """Lets a Kafka partition's followers fall behind, and then crashes the partition's leader.
+
+    At that moment, the leader is the only in-sync replica.
+    """
     brokers = _Brokers(seed, [TopicPartition((2, 3, 4), unclean=unclean)])
     brokers.run(200.0)
     brokers.lagging = {3, 4}
@@ -384,7 +387,10 @@ def _play_yarn(seed: int, runs: int) -> Findings:
 
 
 def _went_back(cluster: Cluster) -> tuple[int, float]:
-    """Returns how often, and for how many ms, an older leader's write replaced a newer one's."""
+    """Measures how often a write from an older leader overwrote one from a newer leader.
+
+    Returns the number of such writes, and the total time in ms for which their values were stored.
+    """
     trace = cluster.trace
     columns, kinds, names = trace.columns, trace.row_kinds, trace.message_kinds
     write, reply = names.index("Write"), names.index("WriteReply")
@@ -406,7 +412,7 @@ def _went_back(cluster: Cluster) -> tuple[int, float]:
 
 
 def _stale_reads(reads: str, seed: int) -> dict[str, int]:
-    """Sends 50 reads to an isolated leader, and counts the answers and the stale ones."""
+    """Sends 50 reads to an isolated leader, and counts all answers and the stale answers."""
     raft = make_protocol("raft", 5, {"reads": reads})
     cluster = Cluster(raft, seed=seed, initial_leader=1, record=False)
     cluster.run(until=200.0)
@@ -519,13 +525,16 @@ _NODES = _GROUPS = 5
 
 
 def _raft_for(leader: int) -> Protocol:
-    """Returns a Raft whose priorities favour this node, and then the nodes after it."""
+    """Returns a Raft protocol in which node ``leader`` has the highest election priority.
+
+    The priorities fall from there, in the cyclic order of the node numbers.
+    """
     priorities = [100 - 20 * ((node - leader) % _NODES) for node in range(1, _NODES + 1)]
     return make_protocol("raft", _NODES, {"priorities": priorities})
 
 
 def _group(leader: int, groups: int, seed: int) -> Cluster:
-    """Runs one Raft group for two seconds, with its share of the jobs of ``groups`` groups."""
+    """Runs one of ``groups`` Raft groups for two seconds. Each group gets an equal load."""
     resource = Resource(work_ms=5.0, work_interval_ms=25.0 * groups - 5.0)
     cluster = Cluster(_raft_for(leader), seed=seed, initial_leader=leader, resource=resource)
     cluster.run(until=2_000.0)

@@ -1,4 +1,4 @@
-"""Plots the failover times of a real system next to simulated and naively estimated ones."""
+"""Plots the failover times of a real system next to those of a simulation and a naive model."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def plot_calibration(
 
 @sizes.sized
 def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Plots the measured time from a lease's last renewal to its expiry against a formula.
+    """Plots how long leases lasted after their last renewal, as measured and as predicted.
 
     Args:
         result: A calibration that has a formula.

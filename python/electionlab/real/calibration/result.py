@@ -67,7 +67,7 @@ class Measured:
 
 @dataclasses.dataclass(frozen=True)
 class Formula:
-    """A predicted uniform distribution for the time from a lease's last renewal to its expiry.
+    """Predicts the time from a lease's last renewal to its expiry, as a uniform distribution.
 
     Attributes:
         text: The rule.
@@ -141,19 +141,20 @@ class Calibration:
 
     @property
     def formula_distance(self) -> float:
-        """The Kolmogorov-Smirnov distance between `formula` and the measured lease expiry times.
+        """The Kolmogorov-Smirnov distance between the predicted and the measured lease lifetimes.
 
-        It is NaN if there is no formula or no such measurement.
+        A lifetime counts from the lease's last renewal, and `formula` predicts it. The distance is
+        NaN if there is no formula or no such measurement.
         """
         if self.formula is None or not len(self.measured.since_renewal_ms):
             return float("nan")
         return self.formula.distance(self.measured.since_renewal_ms)
 
     def interval(self, model_ms: Floats, *, seed: int = 1) -> tuple[float, float]:
-        """A 95% bootstrap interval for the KS distance between real and modelled downtimes.
+        """A 95% bootstrap interval for the distance between real and modelled downtimes.
 
-        Resampling adds its own noise, so the interval lies above the measured distance if the two
-        distributions are close.
+        The distance is the Kolmogorov-Smirnov statistic. Resampling adds its own noise, so the
+        interval lies above the measured distance if the two distributions are close.
         """
         rng = np.random.default_rng(seed)
         size = len(self.real_ms)

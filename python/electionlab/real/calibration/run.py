@@ -25,10 +25,10 @@ from electionlab.real.etcd import EtcdCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps.failover import simulate_failovers
 
-#: The default number of simulated runs. It is so large that almost all sampling error comes from
-#: the far fewer real runs.
+#: The default number of simulated failovers in a calibration. It is far above the number of real
+#: failovers, so the simulation adds almost no sampling error.
 TRIALS = 20_000
-#: How often etcd checks for expired leases.
+#: The interval at which etcd checks for expired leases, in ms.
 LEASE_CHECK_MS = 500.0
 
 
@@ -38,7 +38,7 @@ LEASE_CHECK_MS = 500.0
 def _fail_leaders(
     cluster: RealCluster, kills: int, settle_ms: float, spread_ms: float, seed: int, fault: str
 ) -> Iterator[tuple[float, int]]:
-    """Crashes or pauses the current leader ``kills`` times, and repairs it after each failover.
+    """Crashes or pauses the current leader ``kills`` times, and revives it after each failover.
 
     Yields the downtime in ms, and by how much the failover raised the epoch.
     """
@@ -67,9 +67,9 @@ def _kill_contenders(
 ) -> Iterator[tuple[float, float]]:
     """Repeatedly kills the client process that holds leadership, and times each takeover.
 
-    Leases and sessions expire only at the server's periodic ticks, so a new leader starts at a tick
-    and its first renewals are aligned with the ticks. Random waits before kills and restarts remove
-    that bias.
+    The server expires leases and sessions only at periodic ticks. A new leader therefore starts at
+    a tick, and its first renewals are in phase with the ticks. This function waits a random time
+    before each kill and restart, so that this phase does not bias the results.
 
     Yields:
         The times from the kill to the next leader and from the last renewal to the expiry, in ms.
@@ -96,7 +96,11 @@ def _kill_contenders(
 
 
 def _collect(found: Iterator[tuple[float, Any]], kills: int, progress: bool | None) -> list[Any]:
-    """Collects the measurements as columns. Ctrl-C stops early and keeps the finished ones."""
+    """Collects the measurements as one list per quantity.
+
+    After Ctrl-C, the function returns the measurements so far, provided that there are at least
+    two.
+    """
     rows: list[tuple[float, Any]] = []
     with counted(progress, "kill") as report:
         try:
@@ -136,7 +140,7 @@ def measure_etcd(
 
 
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the measured configuration, and compares the downtimes.
+    """Simulates an etcd cluster with the settings in ``measured``, and compares the downtimes.
 
     In etcd, a follower's timeout is T to 2T - 1 ticks, where a tick is one heartbeat interval. A
     follower that recently heard from a leader refuses to vote, and it also counts that period in
@@ -185,9 +189,10 @@ def measure_zookeeper(
 
 
 def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the measured configuration, and compares the downtimes.
+    """Simulates ZooKeeper with the settings in ``measured``, and compares the downtimes.
 
-    The naive model elects instantly after a crash, or after syncLimit ticks of silence.
+    In the naive model, a crashed leader is replaced instantly, and a paused leader is replaced
+    after syncLimit ticks.
     """
     about = measured.system
     tick, limit, crash = about["tick_ms"], about["sync_limit"], measured.fault == "crash"
@@ -209,7 +214,7 @@ def measure_etcd_lease(
     *, contenders: int = 3, kills: int = 50, ttl_s: int = 2, election_ms: int = 1000, seed: int = 1,
     progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Repeatedly kills the client that leads an election based on leases of a real etcd.
+    """Lets clients elect a leader through a real etcd's leases, and kills each leader in turn.
 
     Raises:
         ValueError: An argument is out of range.
@@ -230,7 +235,7 @@ def measure_etcd_lease(
 
 
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the measured configuration, and compares the downtimes.
+    """Simulates the lease election in ``measured``, and compares the downtimes.
 
     A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
     half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
@@ -256,7 +261,7 @@ def measure_zk_session(
     *, contenders: int = 3, kills: int = 50, session_ms: int = 2000, tick_ms: int = 200,
     seed: int = 1, progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Repeatedly kills the client that leads an election based on real ZooKeeper sessions.
+    """Lets clients elect a leader through a real ZooKeeper, and kills each leader in turn.
 
     Raises:
         ValueError: An argument is out of range.
@@ -277,11 +282,11 @@ def measure_zk_session(
 
 
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the measured configuration, and compares the downtimes.
+    """Simulates the session-based election in ``measured``, and compares the downtimes.
 
-    A session expires at the first server tick after one timeout of silence. kazoo draws a jitter of
-    10 to 400 ms, and pings after a third of the timeout minus the jitter, or after the jitter if
-    that is longer. The naive model counts the timeout from the kill.
+    A session expires at the first server tick after one timeout of silence. The client library
+    kazoo draws a jitter of 10 to 400 ms, and pings after max(timeout / 3 - jitter, jitter). The
+    naive model counts the timeout from the kill.
     """
     session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
     pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]

@@ -19,7 +19,7 @@ from typing import Any
 
 
 class GatewayError(ConnectionError):
-    """No server answered the request, or a server refused it.
+    """An etcd request failed, because no server answered it or because a server refused it.
 
     The request may still have taken effect.
     """
@@ -71,8 +71,8 @@ class Gateway:
     def _headers(self) -> dict[str, str]:
         user, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
         if user and not self._token:
-            # The placeholder "-" makes the nested call below send no token, and keeps it from
-            # authenticating recursively.
+            # Set the token to the placeholder "-" while authenticating. `self.call` comes back to
+            # this method, and would otherwise try to authenticate again, without end.
             self._token, token = "-", ""
             try:
                 answer = self.call("auth/authenticate", {"name": user, "password": password})
@@ -85,7 +85,7 @@ class Gateway:
     def call(
         self, path: str, body: Mapping[str, Any], *, timeout_s: float | None = None
     ) -> dict[str, Any]:
-        """Sends one request and returns the reply.
+        """Sends one request to etcd and returns the reply.
 
         Args:
             path: Such as "kv/range".
@@ -135,7 +135,7 @@ class Gateway:
     def watch(
         self, key: str, from_revision: int, *, idle_s: float
     ) -> Iterator[Iterator[dict[str, Any]]]:
-        """Provides an iterator over the changes of one key, starting at a revision.
+        """Opens an etcd watch, and provides an iterator over the changes of one key.
 
         Args:
             key: The key to watch.

@@ -120,7 +120,7 @@ def _pom() -> str:
 
 
 def main() -> int:
-    """Installs what is named on the command line."""
+    """Installs ZooKeeper if the command line asks for it, and returns the exit code."""
     if sys.argv[1:] != ["zookeeper"]:
         print("usage: python -m electionlab.real.harness.install zookeeper", file=sys.stderr)
         return 2

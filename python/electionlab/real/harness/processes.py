@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _SUPERVISOR = Path(__file__).with_name("supervisor.py")
-#: Child processes inherit only these environment variables, so that the user's HTTP proxy settings,
-#: credentials and Java options do not affect them.
+#: Child processes inherit only these environment variables. The user's HTTP proxy settings,
+#: credentials and Java options therefore cannot affect the children.
 _INHERITED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
 
 
@@ -100,8 +100,8 @@ class Processes:
         """Returns free loopback ports, and reserves them until this object is closed.
 
         No other `Processes` object hands out a reserved port. The ports are below the ephemeral
-        range, which the system uses for outgoing connections, so a member that restarts finds its
-        port free.
+        range, so the operating system never assigns one to an outgoing connection. A member that
+        restarts therefore finds its port free.
         """
         ports: list[int] = []
         while len(ports) < count:
@@ -123,7 +123,7 @@ class Processes:
         return self.folder / f"{name}.log"
 
     def signal(self, name: str, number: int) -> dict[str, int]:
-        """Sends a signal. After SIGKILL, it also waits for the child to exit.
+        """Sends a signal to a child. If the signal is SIGKILL, also waits for the child to exit.
 
         Returns:
             The time of the signal, as ``wall_ns`` and ``mono_ns``.
@@ -156,8 +156,8 @@ class Processes:
             try:
                 self._supervisor.wait()
             except BaseException:
-                # Ctrl-C may interrupt the wait. The supervisor still cleans up and exits on its
-                # own, so only reap it if it has already exited.
+                # Ctrl-C may have interrupted the wait. The supervisor process still cleans up and
+                # exits on its own, so do not wait again. poll() reaps it if it has already exited.
                 self._supervisor.poll()
                 raise
             finally:

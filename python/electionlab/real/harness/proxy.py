@@ -1,4 +1,4 @@
-"""A small TCP proxy between members, which can cut links without any privileges.
+"""A small TCP proxy between a cluster's members. It can cut links without root privileges.
 
 It runs as a script. It reads the ports to forward from a file, and accepts commands as JSON lines
 on a Unix socket. A cut link behaves like an unplugged cable: data waits, and connections neither
@@ -21,17 +21,17 @@ from pathlib import Path
 from typing import Any
 
 _CHUNK = 1 << 16
-#: Matches the first message that a ZooKeeper member sends on an election connection, which holds a
-#: version, an id, a length and the sender's "host:port". The group captures the port.
+#: Matches the first message that a ZooKeeper member sends on an election connection. That message
+#: holds a version, an id, a length and the sender's "host:port". The regex group captures the port.
 _CALL_BACK = re.compile(rb"\xff{6}\0[\0\1].{12}[\w.]+:(\d{5})", re.DOTALL)
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
 
 
 def _inode(port: int, to_port: int) -> str:
-    """The inode of the socket that connects one loopback port to another, or "" if none does."""
-    # Ask the kernel for just this socket if possible (see sock_diag(7)). The fallback reads all of
-    # /proc/net/tcp, which is so slow that members that keep reconnecting would delay all other
-    # traffic.
+    """Returns the inode of the loopback socket from ``port`` to ``to_port``, or "" if none."""
+    # First try to ask the kernel for just this socket (see sock_diag(7)). The fallback reads all of
+    # /proc/net/tcp, which is slow. With the fallback, a member that keeps reconnecting delays all
+    # other traffic.
     with (
         contextlib.suppress(OSError, AttributeError),
         socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
@@ -64,7 +64,7 @@ class Connection:
         self.writers: list[asyncio.StreamWriter] = []
 
     def reset(self) -> None:
-        """Resets both ends, and discards the data that was held back."""
+        """Aborts the connection with a TCP reset at both ends, and discards any held-back data."""
         for writer in self.writers:
             with contextlib.suppress(OSError, RuntimeError):
                 end = writer.get_extra_info("socket")
@@ -91,7 +91,7 @@ class Proxy:
         return (sender, receiver) in self.cut
 
     def find_source(self, port: int, to_port: int) -> int:
-        """The member whose process holds the other end of a connection, or 0 if it is unknown."""
+        """Returns the number of the member that opened a connection, or 0 if it is unknown."""
         inode = _inode(port, to_port)
         for pid, member in self.pids.items():
             with contextlib.suppress(OSError):
@@ -105,7 +105,8 @@ class Proxy:
     async def serve(self, ends: dict[str, Any]) -> None:
         """Listens on the port ``ends["listen"]`` and forwards connections to ``ends["port"]``.
 
-        Unless ``ends["source"]`` names the connecting member, it is identified by its process.
+        ``ends["source"]`` may name the member that connects. If it does not, the proxy looks up
+        which process opened each connection.
         """
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -138,7 +139,10 @@ class Proxy:
         )
 
     async def switch_ports(self, command: dict[str, Any]) -> None:
-        """Closes or reopens a member's ports, so that a dead member refuses connections."""
+        """Closes or reopens the proxy ports that lead to a member.
+
+        The ports are closed while the member is down, so that connections to it are refused.
+        """
         for ends in self.listen:
             if ends["listen"] in self.servers:
                 if ends["target"] == command.get("close"):
@@ -172,7 +176,7 @@ class Proxy:
             writer.write_eof()
 
     def redirect(self, data: bytes) -> bytes:
-        """Rewrites the callback port in a ZooKeeper election message to the matching proxy port.
+        """Replaces the sender's port in a ZooKeeper election message with its proxy port.
 
         Otherwise the receiver would connect back to the sender directly, and votes could cross a
         link that is cut.
@@ -199,7 +203,7 @@ class Proxy:
         self.changed = asyncio.Event()
 
     async def commands(self, path: str) -> None:
-        """Serves commands forever."""
+        """Accepts JSON commands on the Unix socket at ``path`` and applies them, forever."""
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             while line := await reader.readline():

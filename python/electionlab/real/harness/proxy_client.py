@@ -23,8 +23,8 @@ class ProxiedLinks:
     Args:
         processes: Starts and stops the proxy.
         listen: One entry per link, with the keys "listen" (the proxy's port), "port" (the port to
-            forward to), "target" (the actor at that port) and "source" (the actor that connects,
-            or 0 to identify it by its process id).
+            forward to), "target" (the node at that port) and "source" (the node that connects, or 0
+            to identify it by its process id).
     """
 
     def __init__(self, processes: Processes, listen: Sequence[Mapping[str, int]]) -> None:
@@ -54,11 +54,11 @@ class ProxiedLinks:
             raise ServerError("the proxy has ended")
 
     def set_cut(self, directions: Iterable[Direction]) -> None:
-        """Cuts exactly these pairs of sender and receiver, and heals all others."""
+        """Cuts the links with these (sender, receiver) pairs, and heals all other links."""
         self.cut = frozenset(directions)
         self.send({"cut": sorted(self.cut)})
 
     def close(self) -> None:
-        """Disconnects from the proxy, but leaves it to the supervisor to kill the proxy process."""
+        """Disconnects from the proxy. The proxy keeps running until the supervisor kills it."""
         self._answers.close()
         self._socket.close()

@@ -1,4 +1,4 @@
-"""Runs a program on a disk that can be slowed down or stalled, without any privileges.
+"""Runs a program and delays or stalls its fsync calls, without needing root privileges.
 
     python slow_disk.py DELAY_FILE SUFFIX PROGRAM [ARGUMENT ...]
 
@@ -33,8 +33,8 @@ _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 #: The fields that are read from the kernel's struct seccomp_notif: the notification id, the calling
 #: thread's id, and the system call's first argument (the file descriptor).
 _NOTIFICATION = struct.Struct("=QI20xQ40x")
-#: The delay file is reread at this interval, in seconds, so that a sync that is already waiting
-#: notices a new delay.
+#: The supervisor rereads the file with the fsync delay at this interval, in seconds. A new delay
+#: thus also applies to fsync calls that are already waiting.
 _POLL_S = 0.02
 
 
@@ -79,15 +79,16 @@ def _intercept_syncs() -> int:
 
 
 def _supervise(listener: int, lifeline: int, delay_file: Path, suffix: str) -> None:
-    """Completes the program's intercepted syncs, after the delay, until the program exits.
+    """Answers each intercepted fsync call after the configured delay, until the program exits.
 
-    ``lifeline`` is a pipe whose other end the program holds, so it closes on that exit.
+    ``lifeline`` is the read end of a pipe. The program holds the write end, so the pipe closes when
+    the program exits.
     """
     import fcntl
 
     def finish(call: int) -> None:
-        # The kernel reports ENOENT if a signal has interrupted the sync, which then needs no
-        # answer.
+        # If a signal has interrupted the fsync call, the kernel reports ENOENT here. Ignore that
+        # error, because the call no longer needs an answer.
         with contextlib.suppress(FileNotFoundError):
             fcntl.ioctl(listener, _SEND, struct.pack("=Q16x", call))
 
@@ -124,8 +125,8 @@ def main() -> None:
         _supervise(listener, lifeline, Path(delay_file), suffix)
         return
     os.set_inheritable(held, True)
-    # Python ignores SIGPIPE, and the program would inherit that across exec, so restore the
-    # default.
+    # Restore the default action for SIGPIPE. Python ignores that signal, and the executed program
+    # would inherit this setting.
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     os.execvp(argv[0], argv)
 

@@ -1,4 +1,4 @@
-"""A supervisor that starts real servers and kills them when its caller ends.
+"""A supervisor process that starts real servers, and kills them when its own parent exits.
 
 `Processes` starts it as a script. It reads commands as JSON lines from its standard input, and
 answers each with one line. When the caller exits for any reason, even kill -9, the input closes or
@@ -28,7 +28,7 @@ _GRACE_PERIOD_S = 3.0
 
 
 class Supervisor:
-    """Owns the child processes. Each command from the caller runs one method of this class."""
+    """Starts, signals and stops child processes. Each JSON command calls one of the methods."""
 
     def __init__(self, folder: str) -> None:
         self.folder = folder
@@ -53,7 +53,7 @@ class Supervisor:
         _set_group_priority(self._priority)
 
     def start(self, name: str, argv: list[str], env: dict[str, str], log: str) -> dict[str, Any]:
-        """Starts a program; its output is appended to a file."""
+        """Starts a program, and appends the program's output to the file ``log``."""
         old = self.processes.get(name)
         if old is not None and old.poll() is None:
             return {"error": f"{name} is already running"}
@@ -74,7 +74,10 @@ class Supervisor:
         return {"pid": child.pid}
 
     def signal(self, name: str, number: int) -> dict[str, Any]:
-        """Sends a signal and returns its time. After SIGKILL, it waits for the child to exit."""
+        """Sends a signal to a child, and returns the time at which the signal was sent.
+
+        If the signal is SIGKILL, this method also waits for the child to exit.
+        """
         child = self.processes.get(name)
         if child is None or child.poll() is not None:
             return {"error": f"{name} is not running"}
@@ -112,12 +115,12 @@ class Supervisor:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def serve(self) -> None:
-        """Answers commands until the caller is gone."""
+        """Answers commands from stdin until the parent process exits or closes the pipe."""
         buffered = b""
         while True:
             readable, _, _ = select.select([0], [], [], _POLL_S)
-            # Check whether the caller has exited by watching the parent id. End of input is not
-            # enough, because a process that the caller forked may keep the pipe open.
+            # A changed parent id means that the original parent has exited. Waiting for the end of
+            # input is not enough, because a fork of the parent may keep the pipe open.
             if os.getppid() != self.parent:
                 return
             if not readable:
@@ -148,7 +151,7 @@ def _group_priority(pid: int) -> str:
 
 
 def _set_group_priority(priority: str) -> None:
-    """Gives this new session the same priority as the caller's session."""
+    """Sets the nice value of this process's autogroup (Linux's scheduling group per session)."""
     if priority not in ("", "0"):
         with contextlib.suppress(OSError), open("/proc/self/autogroup", "w") as file:
             file.write(priority)

@@ -19,7 +19,7 @@ NAMES = ("ZK_CACERT", "ZK_CERT", "ZK_KEY", "ZK_AUTH")
 
 
 def connect(endpoint: str, timeout_s: float) -> socket.socket:
-    """A connection to "host:port" or "tls://host:port".
+    """Opens a connection to a ZooKeeper server at "host:port" or "tls://host:port".
 
     Raises:
         OSError: The connection failed.

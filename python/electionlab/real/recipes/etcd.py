@@ -31,7 +31,7 @@ from electionlab.real.harness.etcd_client import (
 
 
 class SessionLostError(Exception):
-    """The lease has expired, so the contender has left the queue and must campaign again."""
+    """The client's etcd lease has expired, so the client must call `campaign` again."""
 
 
 class EtcdElection:
@@ -63,7 +63,8 @@ class EtcdElection:
     def leads(self) -> bool:
         """Whether this contender may act as leader.
 
-        A process pause can make the answer stale, so each write must carry the fencing token.
+        If the process pauses, the answer may be stale by the time it is used. So each write must
+        also carry the fencing token.
         """
         return self._wins and self.in_session
 
@@ -105,8 +106,8 @@ class EtcdElection:
             if granted_s <= 0:
                 self._deadline = 0.0
                 return
-            # Step 3: count from when the renewal was sent. The servers start counting later, so the
-            # local deadline passes before the lease expires.
+            # Step 3: count the lease's TTL from when the renewal was sent. The servers start
+            # counting later, so the local deadline passes before the lease expires.
             self._deadline = sent + granted_s
             pause_s = granted_s / 3
 
@@ -148,7 +149,7 @@ class EtcdElection:
         return self.token
 
     def _created(self, revision: int) -> dict[str, Any]:
-        """Returns a transaction condition that our key was created at ``revision``.
+        """Returns the etcd transaction condition "our key was created at ``revision``".
 
         With revision 0, the condition is that our key does not exist.
         """
@@ -160,7 +161,7 @@ class EtcdElection:
         }
 
     def _predecessor(self) -> tuple[str, int] | None:
-        """Returns the key just ahead of ours in the queue, and the revision of this read.
+        """Returns the key of the contender just ahead of this one, and etcd's current revision.
 
         Returns None if our key is first, which means that this contender has won.
         """
@@ -178,7 +179,8 @@ class EtcdElection:
             "kv/txn",
             {"compare": [self._created(self.token)], "success": [{"request_range": query}]},
         )
-        # Step 4: check our own key too. If it is gone, this contender is no longer in the queue.
+        # Step 4: the transaction also checks that our own key still exists. If the key is gone,
+        # this contender has dropped out of the election.
         if not answer.get("succeeded"):
             self._deadline = 0.0
             raise SessionLostError
@@ -188,7 +190,7 @@ class EtcdElection:
     def _wait_for_deletion(self, key: str, seen_at: int) -> None:
         idle_s = self.granted_s / 2
         with (
-            # A failed watch is harmless, because the caller reads the queue again.
+            # A failed watch is harmless, because the caller then reads the contenders' keys again.
             contextlib.suppress(GatewayError),
             self.gateway.watch(key, seen_at + 1, idle_s=idle_s) as events,
         ):
@@ -222,7 +224,7 @@ class EtcdElection:
     # --- writes that a former leader cannot make --------------------------------------------------
 
     def put_guarded(self, key: str, value: str) -> bool:
-        """Writes a key to etcd, but only if this contender's winning key still exists.
+        """Writes a key to etcd, but only if this contender's own election key still exists.
 
         Returns:
             Whether it was put.

@@ -57,10 +57,11 @@ class _OneKey:
 
 
 class UnconditionalPut(_OneKey):
-    """A flawed election that overwrites the key with its name and leads if it reads that back.
+    """A flawed etcd election that uses an unconditional put.
 
-    If two contenders' requests arrive in the order put, get, put, get, then both lead, because
-    neither ever checks again.
+    Each contender writes its name to the same key, and leads if it then reads its own name. If two
+    contenders' requests arrive in the order put, get, put, get, then both lead, because neither
+    ever checks again.
     """
 
     def campaign(self) -> int:
@@ -84,12 +85,12 @@ class UnconditionalPut(_OneKey):
 class UnreadRenewal(_OneKey):
     """A flawed election that wins correctly, but ignores the replies to its lease renewals.
 
-    It therefore keeps leading after its lease has expired. etcd answers such a keep-alive with
-    status 200 too, and only the missing TTL shows the expiry.
+    The contender therefore keeps leading after its lease has expired. etcd answers with status 200
+    even if the lease has expired, and only the missing TTL in the reply shows the expiry.
     """
 
     def campaign(self) -> int:
-        """Retries until it has created the key."""
+        """Tries to create the election key until it succeeds, and returns the fencing token."""
         key, lease = self.key, self._renewed_lease()
         absent = {"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
         put = {"request_put": {"key": key, "value": to_json(self.name), "lease": lease}}
@@ -102,16 +103,17 @@ class UnreadRenewal(_OneKey):
             time.sleep(0.1)
 
     def resign(self) -> None:
-        """Stops acting and deletes the key."""
+        """Stops acting as leader and deletes the election key."""
         self.leads = False
         self.gateway.call("kv/deleterange", {"key": self.key})
 
 
 def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s: float) -> Any:
-    """Returns a flawed ZooKeeper election that does not check if its predecessor still exists.
+    """Returns a flawed ZooKeeper election that may wait for a znode that is already deleted.
 
-    If the predecessor disappears between the listing and `exists`, the watch never fires and this
-    contender waits forever. Once all earlier contenders are gone, there is no leader.
+    Each contender watches the znode just before its own. If that znode disappears between
+    `get_children` and `exists`, the watch never fires and the contender waits forever. Once all
+    earlier contenders are gone, there is no leader.
     """
     from electionlab.real.recipes.zookeeper import ZooKeeperElection, _number
 
@@ -128,8 +130,8 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
                     self._wins = True
                     return self.token
                 self._changed.clear()
-                # This sleep simulates any delay, such as logging or a busy machine, during which
-                # the predecessor can disappear.
+                # This sleep stands for any delay, such as logging or a busy machine. The preceding
+                # znode can be deleted during the delay.
                 time.sleep(0.5)
                 self.client.exists(f"{self.path}/{names[position - 1]}", watch=self._on_event)
                 self._changed.wait()
@@ -138,6 +140,6 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
 
 
 def keys_left(gateway: Gateway, prefix: str) -> list[str]:
-    """The keys under a prefix."""
+    """Returns the etcd keys that start with ``prefix``."""
     body = {"key": to_json(prefix), "range_end": to_json(prefix_end(prefix)), "keys_only": True}
     return [from_json(kv["key"]) for kv in gateway.call("kv/range", body).get("kvs", [])]

@@ -44,8 +44,8 @@ class KazooElection(ZooKeeperElection):
         self._wins = False
         try:
             self._start()
-            # Release the old lock first. The session can survive a lost connection (SUSPENDED), and
-            # its old lock would then block the new one.
+            # Release the lock from any earlier attempt. A session can survive a lost connection
+            # (SUSPENDED), so the old lock may still be held and would block the new one.
             if self._lock is not None:
                 self._lock.release()
             self._lock = self.client.Lock(self.path, self.name)

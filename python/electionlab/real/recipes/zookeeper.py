@@ -34,7 +34,7 @@ from electionlab.real.harness.zookeeper_auth import kazoo_arguments
 
 
 class SessionLostError(Exception):
-    """The session has expired and its znode is gone, so the contender must start again."""
+    """The ZooKeeper session has expired, so the client must call `campaign` again."""
 
 
 class ZooKeeperElection:
@@ -64,7 +64,8 @@ class ZooKeeperElection:
     def leads(self) -> bool:
         """Whether this contender may act as leader.
 
-        A process pause can make the answer stale, so each write must carry the fencing token.
+        If the process pauses, the answer may be stale by the time it is used. So each write must
+        also carry the fencing token.
         """
         # Point 4: stop acting while disconnected, because another contender may already lead.
         return self._wins and self.client.state == KazooState.CONNECTED
@@ -96,7 +97,7 @@ class ZooKeeperElection:
                 self._changed.clear()
                 # Point 2: sort by sequence number, because the names start with a random prefix.
                 names = sorted(self.client.get_children(self.path), key=_number)
-                # Point 5: if our own znode is gone, this contender is no longer in the queue.
+                # Point 5: if our own znode is gone, this contender has dropped out of the election.
                 if self._own not in names:
                     self._own = ""
                     raise SessionLostError
@@ -105,7 +106,8 @@ class ZooKeeperElection:
                     break
                 before = f"{self.path}/{names[position - 1]}"
                 if self.client.exists(before, watch=self._on_event) is None:
-                    # Point 3: the predecessor has just disappeared, so list the znodes again.
+                    # Point 3: the znode before ours has just been deleted, so list the znodes
+                    # again.
                     continue
                 self._changed.wait()
                 self._wait_connected()
@@ -157,7 +159,7 @@ class ZooKeeperElection:
             self.client.delete(f"{self.path}/{own}")
 
     def abandon(self) -> None:
-        """Does nothing, because the state of a lost session has already been cleared."""
+        """Does nothing, because `_on_state` already resets this object when a session is lost."""
 
     def close(self) -> None:
         """Closes the session, which deletes its znode immediately."""

@@ -1,4 +1,4 @@
-"""Measures the messages, time and load of an election, and how they grow with cluster size."""
+"""Measures an election's messages, duration and load at different cluster sizes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject
 class Election:
     """The measurements of one run that has a cold start, an idle period and a failover.
 
-    A value is NaN if the run did not reach its stage.
+    A value is NaN if the run ended before that value could be measured.
 
     Attributes:
         first_ms: From the cold start until all agree.
@@ -102,7 +102,7 @@ def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: i
 
 @dataclasses.dataclass(frozen=True)
 class Failover:
-    """The messages (by kind) that a leader crash caused, and how long each phase took."""
+    """The measurements of one failover: its messages by kind, and the duration of each phase."""
 
     caused: dict[str, int]
     detection_ms: float
@@ -120,8 +120,8 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
     downtime_ms = cluster.now - crashed
-    # Handle the remaining events of this instant. When not waiting for agreement, also let the
-    # messages in flight arrive.
+    # If the cluster has already agreed, only handle the remaining events of this instant. Otherwise
+    # run a little longer, so that the messages in flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
@@ -139,10 +139,11 @@ def caused(
 ) -> dict[str, int]:
     """Counts the messages that a leader's crash caused, by kind.
 
-    The count subtracts what the other nodes send in the same run without the crash, so routine
-    pings and polls cancel out. A new leader stops sending follower messages, so after the election
-    only increases count. The same holds throughout for messages from members to the crashed node.
-    Messages from a service to the crashed node do not count.
+    ``baseline`` is the same run without the crash. Its messages are subtracted, so routine pings
+    and polls cancel out. A negative difference counts as 0 after the election, because the new
+    leader no longer sends a follower's messages. A negative difference also counts as 0 for
+    messages from members to the crashed node. Messages from a service to the crashed node are
+    ignored.
     """
     found: Counter[str] = Counter()
     for begin_ms, end_ms, led in (
@@ -159,9 +160,10 @@ def caused(
 def _sent(
     cluster: Cluster, leader: int, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
-    """Counts the messages that others than the old leader sent in (begin_ms, end_ms].
+    """Counts the messages sent in (begin_ms, end_ms], except those sent by the old leader.
 
-    The keys are (message kind, whether the message was addressed to the old leader).
+    The keys are (message kind, whether the message was addressed to the old leader). Messages from
+    a service to the old leader are not counted.
     """
     trace = cluster.trace
     columns = trace.columns
@@ -182,7 +184,7 @@ def _sent(
 def first_messages(
     subject: Subject, nodes: int, patience_ms: float, options: Mapping[str, Any], seed: int
 ) -> dict[str, float]:
-    """Counts the messages of a cold start until all nodes agree. The count is NaN on a timeout."""
+    """Counts the messages from a cold start until all nodes agree, or gives NaN on a timeout."""
     protocol = subject.make(nodes, seed, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
     if not cluster.run_until_leader(patience_ms, agreed=True):
@@ -191,7 +193,7 @@ def first_messages(
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:
-    """Returns ring orders that are the worst case, or close to it, for some ring algorithm.
+    """Returns orders of node ids that are a (nearly) worst case for some ring algorithm.
 
     In descending order, every id travels as far as possible (Chang and Roberts). In bit-reversed
     order, each round eliminates only half of the remaining candidates (Franklin, Peterson,
@@ -219,8 +221,8 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-# A growth function fits about as well as the best one if its squared error is at most this many
-# times larger. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
+# A growth function counts as a close fit if its squared error is at most this many times the error
+# of the best fit. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
 _CLOSE = 3.0
 
 

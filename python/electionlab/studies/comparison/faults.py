@@ -16,11 +16,11 @@ from electionlab.studies.comparison.settings import DELAY_MS
 
 @dataclasses.dataclass(frozen=True)
 class FaultContext:
-    """The settings of one run that are needed to generate its random faults.
+    """The settings from which the random faults of one run are generated.
 
     Attributes:
-        timeout_ms: The time scale: the timeout or, if the protocol elects only once, the length of
-            an election.
+        timeout_ms: The time scale of the faults. It is the protocol's timeout, or the length of an
+            election if the protocol elects only once.
         end_ms: When the faults end.
         members: The number of nodes that take part in the election.
         actors: The number of members and services, not counting a resource.

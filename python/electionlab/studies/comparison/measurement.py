@@ -73,7 +73,10 @@ def share(hits: npt.NDArray[Any]) -> Estimate:
 
 
 def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Estimate:
-    """Returns the mean and its interval, ignoring NaN. ``low`` and ``high`` bound the values."""
+    """Returns the mean and its confidence interval, ignoring NaN.
+
+    All values are known to lie between ``low`` and ``high``.
+    """
     known, failed = _known(values)
     value = float(known.mean()) if known.size else math.nan
     ends = (

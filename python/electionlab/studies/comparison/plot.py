@@ -62,7 +62,7 @@ def plot_comparison(
 
 
 def _rows(ax: Axes | None, names: Sequence[str]) -> Axes:
-    """Returns axes with one row per protocol."""
+    """Returns Matplotlib axes whose y axis lists the protocols' names."""
     ax = style.axes_or_new(ax, _WIDTH_IN, _ROW_IN * (len(names) + 1))
     ax.set_yticks(range(len(names)), names, parse_math=False)
     ax.set_ylim(max(len(names), 1) - 0.5, -0.5)
@@ -159,7 +159,9 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
 
 @sizes.sized
 def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Draws the messages per election, at the largest size measured for all protocols.
+    """Draws the number of messages per election for each protocol.
+
+    The plot uses the largest cluster size at which all protocols were measured.
 
     The election is a failover, or the cold start if the protocol elects only once.
     """

@@ -45,8 +45,8 @@ class Comparison:
     Attributes:
         measurements: All measurements.
         orders: For each protocol, how the messages per election grow with the cluster size.
-        other_orders: The growth in a special case, which is the worst ring order tried, or Paxos
-            with one proposer.
+        other_orders: How the message count grows in a protocol's special case. For a ring, that
+            case is the worst order of ids that was tried. For Paxos, it is a single proposer.
         abouts: The catalogue entry of each protocol.
         nodes: The cluster size, except in measurements that vary it.
         timeout_ms: Silence after which a leader was suspected.
@@ -107,7 +107,10 @@ class Comparison:
         return bool(self.abouts[protocol]["fails_over"])
 
     def verdict(self, protocol: str, fault: str) -> str:
-        """Summarizes uniqueness and liveness under a fault, with 95 % intervals in brackets."""
+        """Describes in words how often the fault led to two leaders or prevented agreement.
+
+        The text gives 95 % confidence intervals in brackets.
+        """
         if not self.fails_over(protocol):
             return self._ending(protocol, fault)
         both = self.measurement(protocol, "runs_with_two_leaders_at_once", fault)
@@ -215,7 +218,7 @@ class Comparison:
         return ""
 
     def _failed(self, protocol: str) -> str:
-        """Reports how many undisturbed elections and failovers did not reach agreement in time."""
+        """Reports how many elections and failovers timed out, although no other fault occurred."""
         measures = ["first_messages"] + ["failover_messages"] * self.fails_over(protocol)
         failed = [
             f"{one.failed} of {one.runs + one.failed} {words}"
@@ -225,7 +228,7 @@ class Comparison:
         return ", ".join(failed)
 
     def familiar(self) -> pd.DataFrame:
-        """Compares the usual table from lecture notes with the measurements.
+        """Returns the protocols' usual ratings in lecture notes next to the measured values.
 
         Cost is the number of messages per failover. Consistency is the share of the time with two
         leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
@@ -299,7 +302,7 @@ def _percent(one: Measurement) -> str:
 
 
 def share_text(share: float) -> str:
-    """Formats a share as a percentage, without rounding it to exactly 0 or 100."""
+    """Formats a share as a percentage. Only exactly 0 and 1 are shown as 0 and 100."""
     if 0 < share < 0.0001:
         return "< 0.01"
     if 0.9999 < share < 1:
@@ -332,7 +335,7 @@ def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[lis
             label = each.name if isinstance(each, UserProtocol) else repr(each)
             subjects.append(Subject(label, each, timeout_ms))
         else:
-            # This call only validates. It raises an error if the name or the size is invalid.
+            # Call `comparable` only because it raises an error for an invalid name or cluster size.
             comparable(each, nodes, timeout_ms)
             subjects.append(Subject(each, None, timeout_ms))
     labels = [subject.label for subject in subjects]

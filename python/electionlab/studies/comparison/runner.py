@@ -33,8 +33,8 @@ SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
 LARGE_SIZES = (50, 100)
 #: The number of progress bar steps per protocol.
 STEPS = 2 + len(FAULTS)
-#: The faults under which the comparison counts stale writes, which are writes by a leader that has
-#: already been replaced.
+#: The comparison counts stale writes under these faults. A write is stale if its leader has already
+#: been replaced.
 PAUSES = ("pause", "partition")
 
 _HOUR_MS = 3_600_000.0
@@ -58,7 +58,7 @@ class Plan:
 
     @property
     def patience_ms(self) -> float:
-        """The time limit for a cluster to reach agreement, which is 200 timeouts."""
+        """How long a cluster may take to agree on a leader. The limit is 200 times `timeout_ms`."""
         return 200 * self.timeout_ms
 
 
@@ -195,9 +195,10 @@ class ProtocolBenchmark:
         plan.step()
 
     def _fencing(self) -> None:
-        """Measures how many writes from replaced leaders a resource accepts, per 1000 writes.
+        """Measures how many stale writes the shared resource accepts, per 1000 writes.
 
-        It does so with and without fencing tokens, under pauses and under partitions.
+        A write is stale if its leader has been replaced. The measurement runs with and without
+        fencing tokens, under pauses and under partitions.
         """
         plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
         context = self._context(end_ms)

@@ -1,4 +1,4 @@
-"""Measures how well a protocol meets the requirements of an election under faults."""
+"""Measures whether a protocol keeps a single, stable leader under faults, and how it recovers."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from electionlab.sweeps.run import for_each_seed
 if TYPE_CHECKING:
     import pandas as pd
 
-#: A function from a run's seed to the `Cluster` arguments that inject its faults.
+#: A function that takes a run's seed and returns the `Cluster` arguments for that run's faults.
 FaultArguments = Callable[[int], Mapping[str, Any]]
 
 
@@ -120,7 +120,10 @@ def _jain(counts: Sequence[float]) -> float:
 
 
 def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Estimate]:
-    """Summarises runs of ``hours`` hours each as estimates, keyed by (requirement, measure)."""
+    """Computes estimates from the runs in ``found``, keyed by (requirement, measure).
+
+    Each run lasted ``hours`` hours.
+    """
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
     none = (math.nan, math.nan, math.nan, 0, 0)
@@ -173,7 +176,10 @@ def ending(
 
 
 def ending_estimates(found: Columns) -> dict[tuple[str, str], Estimate]:
-    """Returns the shares of runs that end with no leader, one, several, and with agreement."""
+    """Returns the shares of runs that end with no leader, one leader or several leaders.
+
+    The result also has the share of runs that end with all nodes following the same leader.
+    """
     leaders = found["leaders"]
     return {
         ("uniqueness", "runs_that_end_with_one_leader"): share(leaders == 1),
@@ -185,7 +191,7 @@ def ending_estimates(found: Columns) -> dict[tuple[str, str], Estimate]:
 
 @explained
 class Requirements:
-    """The result of `requirements`, which shows how well a protocol elects under each fault.
+    """The result of `requirements`: one protocol's measurements under each kind of fault.
 
     Attributes:
         protocol: The protocol that was tested.
@@ -312,7 +318,7 @@ def requirements(
 
 
 def _merged(own: Mapping[str, Any], fault_arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Merges the caller's `Cluster` arguments with those of a fault, which take precedence."""
+    """Merges the caller's `Cluster` arguments with a fault's. The fault's arguments win."""
     arguments = dict(fault_arguments)
     if "machine" in own and "machine" in arguments:
         said = {

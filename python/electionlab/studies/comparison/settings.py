@@ -16,9 +16,9 @@ from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 #: The range of one-way message delays in every comparison, in ms.
 DELAY_MS = (5.0, 10.0)
-#: The default time after which a silent leader is suspected [ms]. It is several seconds, because
-#: the leases of Kubernetes and etcd count whole seconds, and that rounding would otherwise
-#: dominate.
+#: The default time after which a silent leader is suspected, in ms. Kubernetes and etcd round their
+#: leases to whole seconds. The default is several seconds long so that this rounding does not
+#: dominate the results.
 TIMEOUT_MS = 5000.0
 #: The default cluster size.
 NODES = 5
@@ -70,8 +70,9 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 }
 
 
-# Options that switch off polling when a failover's messages are counted. A periodic poll that
-# happens to be in flight can do the election's work, and would make the count too low.
+# The comparison uses these options to switch off polling while it counts a failover's messages.
+# Otherwise a routine poll that is already in flight could discover the new leader, and the count
+# would be too low.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
 # These ring algorithms run on FIFO links, because their papers assume that messages arrive in
 # order.
@@ -82,7 +83,7 @@ _FIFO = ("le_lann", "franklin", "peterson")
 def comparable(
     name: str, nodes: int = NODES, timeout_ms: float = TIMEOUT_MS, **options: Any
 ) -> Protocol:
-    """Returns a protocol whose timeouts are comparable with those of the others.
+    """Builds a protocol whose timeouts are scaled to ``timeout_ms``, for a fair comparison.
 
     Args:
         name: Its name in the catalogue.
@@ -126,7 +127,7 @@ class Subject:
         return self.label if self.given is None else self.given.name
 
     def make(self, nodes: int, seed: int, **options: Any) -> Protocol | UserProtocol:
-        """Builds the protocol for one run. The seed shuffles a built-in ring's node order."""
+        """Builds the protocol for one run. For a ring, ``seed`` decides the order of the nodes."""
         if self.given is not None:
             return self.given
         if "shuffle" in self.option_names and "order" not in options:
@@ -136,7 +137,7 @@ class Subject:
 
     @property
     def option_names(self) -> set[str]:
-        """The names of the options that `make` can set, which is none for a ready-made object."""
+        """The option names that `make` accepts. Empty if the caller supplied a protocol object."""
         return set() if self.given else {option["name"] for option in self.about["options"]}
 
     @property

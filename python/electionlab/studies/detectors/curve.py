@@ -40,8 +40,8 @@ if TYPE_CHECKING:
 
 Array = npt.NDArray[np.float64]
 
-#: For each failure detector, the option of ``HeartbeatElection`` that trades its speed against its
-#: accuracy.
+#: Maps each failure detector to its tuning option in ``HeartbeatElection``. A higher value gives
+#: fewer false alarms but slower detection.
 PARAMETERS: dict[str, str] = {
     "fixed": "timeout_ms",
     "nfd_s": "freshness_shift_ms",
@@ -70,7 +70,8 @@ def _line(
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
     rate = intervals.of_rate(mistakes, seconds)
-    # With fewer than five false alarms, some confidence intervals are reported as unknown.
+    # With fewer than five false alarms, the confidence intervals of their duration and of the
+    # detector's accuracy are reported as NaN.
     nothing = math.nan, math.nan
     few = total < 5
     lasting = nothing if few else intervals.of_ratio(suspected, mistakes)
@@ -168,10 +169,13 @@ class DetectorCurve:
         return "\n".join(lines)
 
     def nfd_s(self, value: float) -> NfdQuality | None:
-        """The exact quality of NFD-S with freshness shift ``value`` (ms) on this link.
+        """Computes the exact speed and accuracy of the failure detector NFD-S on this link.
 
-        Returns None unless every heartbeat has independent, identically distributed delay and loss.
-        That rules out duplicates, reordering, FIFO links, link overrides and non-default machines.
+        ``value`` is the detector's freshness shift in ms.
+
+        The formula requires that all heartbeats have independent, identically distributed delays
+        and losses. So the result is None if the link has duplicates, reordering, FIFO order,
+        retransmissions or overrides, or if the machine is not the default.
         """
         n = self.network
         plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)

@@ -100,7 +100,7 @@ def draw_detector_curve(
 
 
 def _lowest(curve: DetectorCurve) -> float:
-    """Returns the lowest positive measured rate or limit, which sets the bottom of the y axis."""
+    """Returns the bottom of the y axis: the lowest positive false alarm rate or upper limit."""
     rates = curve.figures[["mistakes_per_s", "mistakes_high_per_s"]].to_numpy()
     return float(rates[rates > 0].min())
 

@@ -51,9 +51,9 @@ CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP
 #: A trial is abandoned after this time without a leader. The limit is high because the Raft paper's
 #: slowest election, with timeouts of 150-150 ms, took 528 s.
 HORIZON_MS = 700_000.0
-#: The last entry of each of the five servers' logs, as (term, index). The leader and two survivors
-#: have all entries. The other two survivors lack one, so the up-to-date nodes refuse to vote for
-#: them.
+#: The last entry in each of the five servers' logs, as (term, index). The leader, which will crash,
+#: and two followers have all entries. The other two followers lack one entry, so the up-to-date
+#: servers refuse to vote for them.
 LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
 
 
@@ -91,9 +91,8 @@ FITTED = Model(
     clock_drift_ppm=(-55.0, 55.0),
     timeout_policy="rounded",
 )
-#: A timing model with the constant delays that best fit the published curves, as found by
-#: bench/accuracy/fig16_scan.py. Its timeouts follow the Raft paper's description, so they are not
-#: rounded.
+#: A timing model with constant delays. bench/accuracy/fig16_scan.py chose the delays that best fit
+#: the Raft paper's Figure 16. Timeouts are not rounded, because the paper describes no rounding.
 CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
 #: A model with constant latencies, and with timeouts rounded to whole milliseconds.
 CONSTANT_WHOLE_MS = Model(
@@ -103,7 +102,7 @@ CONSTANT_WHOLE_MS = Model(
     processing_ms=1.5,
     timeout_policy="rounded",
 )
-#: The models by name, for the command line.
+#: The timing models by name, for the command line.
 MODELS: dict[str, Model] = {m.name: m for m in (FITTED, CONSTANT, CONSTANT_WHOLE_MS)}
 
 
@@ -112,7 +111,7 @@ MODELS: dict[str, Model] = {m.name: m for m in (FITTED, CONSTANT, CONSTANT_WHOLE
 
 @dataclasses.dataclass(frozen=True)
 class Published:
-    """One curve of the paper's Figure 16, with values digitised from the figure.
+    """One curve of the Raft paper's Figure 16, with values digitised from the figure.
 
     Attributes:
         curve: Range of the election timeout: "150-300".
@@ -146,7 +145,7 @@ _PERCENT = {
 
 
 def published() -> dict[str, Published]:
-    """The published curves by name.
+    """Returns the curves of the Raft paper's Figure 16, keyed by their range of timeouts.
 
     Source: D. Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9 (CC BY 4.0),
     digitised from the vector graphics. The package's data/README.md explains how.
@@ -156,7 +155,8 @@ def published() -> dict[str, Published]:
     for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
         curve, mass = row["range_ms"], float(row["mass"])
         if curve in curves:
-            # The range 150-300 appears in both panels with the same quantiles, so skip the second.
+            # The timeout range 150-300 appears in both panels of the figure with the same
+            # quantiles, so skip its second row in the file.
             continue
         curves[curve] = Published(
             curve=curve,
@@ -307,7 +307,7 @@ class Fig16:
 
     @property
     def censored(self) -> dict[str, int]:
-        """The number of abandoned trials in each curve."""
+        """For each curve, the number of trials that found no leader within the time limit."""
         return {c: int(np.count_nonzero(np.isnan(t))) for c, t in self.downtime_ms.items()}
 
     def __repr__(self) -> str:

@@ -1,4 +1,4 @@
-"""Plots Figure 16 of the Raft paper, with simulated curves as lines and published ones as marks."""
+"""Plots Figure 16 of the Raft paper, with simulated results next to the published ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The configurations that `electionlab soak` tests, which docs/validation/soak.md lists."""
+"""The protocol configurations that `electionlab soak` tests; see docs/validation/soak.md."""
 
 from __future__ import annotations
 
@@ -82,13 +82,13 @@ def soak_configurations(
     """Runs a soak test for each of the selected configurations in turn.
 
     Args:
-        names: Keys of `CONFIGURATIONS`, or a protocol's name for all its rows. By default, all
-            rows.
-        each: Called with the name and the result of each finished row.
+        names: Keys of `CONFIGURATIONS`. A protocol's name selects all of its configurations. By
+            default, every configuration runs.
+        each: Called with the name and the result of each finished configuration.
         options: As for `electionlab.studies.soak`.
 
     Raises:
-        ValueError: There is no such row, or `electionlab.studies.soak` rejects an option.
+        ValueError: There is no such configuration, or `electionlab.studies.soak` rejects an option.
     """
     chosen = [
         line for line in CONFIGURATIONS if not names or {line, line.split(",")[0]} & set(names)

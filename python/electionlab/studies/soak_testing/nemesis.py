@@ -33,12 +33,12 @@ class _Draw:
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Never send DeleteLease, because deleting a Kubernetes lease resets its count of leader
-        # transitions. See docs/protocols/kubernetes_lease.md.
+        # Never send the command DeleteLease, because deleting a Kubernetes lease resets the lease's
+        # count of leader changes. See docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
-        # These timers are never fired early. Raft's timer "written" marks the end of a disk write,
-        # so firing it early would report data as durable before it is.
+        # The fault "early timer" must leave these timers alone. For example, Raft's timer "written"
+        # marks the end of a disk write, so firing it early would report unwritten data as durable.
         exempt = {"written", *about.get("peer_timers", ())}
         self.timers = [name for name in timers if name not in exempt]
         #: The longest gap between two faults of this schedule [ms].
@@ -56,7 +56,7 @@ class _Draw:
         return self.random.choice(self.actors)
 
     def someone(self) -> int | str:
-        """Draws a node's number or "leader"."""
+        """Draws the target of a fault, which is a node's number or the word "leader"."""
         return "leader" if self.random.random() < 0.3 else self.node()
 
     def some(self) -> list[int]:
@@ -93,8 +93,8 @@ def _cut(draw: _Draw) -> FaultAndRepair:
 def _isolate(draw: _Draw) -> FaultAndRepair:
     alone = draw.node()
     ends = [[alone], [node for node in draw.actors if node != alone]]
-    # The order of the two ends decides whether a one-way cut blocks the node's outgoing or its
-    # incoming links.
+    # The cut below may be one-way. Shuffling its two ends makes it random whether the cut then
+    # blocks the node's outgoing or its incoming links.
     draw.random.shuffle(ends)
     both = draw.random.random() < 0.5
     return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
@@ -156,7 +156,10 @@ def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
 
 
 def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
-    """Yields timed client commands for the leader, so that faults hit a log that is changing."""
+    """Yields (time, action) pairs that send client commands to the leader.
+
+    The commands keep the replicated log changing while the faults happen.
+    """
     now = 0.0
     while (now := now + draw.span(1, 400)) < end_ms:
         proposal = actions.command("leader", "Propose", value=round(now))
@@ -183,9 +186,9 @@ KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
 }
 
 
-#: Protocols whose nodes lose all state in a crash and recover it from a majority. For these
-#: protocols, a schedule crashes only one node at a time, and leaves out faults that could keep that
-#: node from recovering.
+#: The protocols whose nodes lose all state in a crash and recover it from a majority. A fault
+#: schedule for such a protocol crashes only one node at a time. The schedule also leaves out faults
+#: that could keep that node from recovering.
 DISKLESS = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
@@ -200,11 +203,11 @@ def fault_schedule(
     end_ms: float,
     seed: int,
 ) -> list[Action]:
-    """Returns randomly scheduled faults and their repairs, latest first.
+    """Returns randomly scheduled faults and their repairs, sorted from latest to earliest.
 
-    Each schedule uses a random subset of the kinds, because one kind can hide the effect of
-    another. The faults are a few milliseconds apart in some schedules and up to two seconds apart
-    in others.
+    Each schedule uses a random subset of ``kinds``, because one kind of fault can hide the effect
+    of another. The faults are a few milliseconds apart in some schedules and up to two seconds
+    apart in others.
 
     Args:
         protocol: The protocol under test.
@@ -234,8 +237,8 @@ def fault_schedule(
             found.append((now + draw.lasting(), undo))
         if diskless and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
-    # Add one fault without a repair of its own, so that recovery from the final repair of all
-    # faults is tested too.
+    # Add one last fault and schedule no repair for it. That fault lasts until `final_repairs`
+    # repairs everything, so recovery from that final repair is tested too.
     if chosen and not diskless:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
@@ -253,7 +256,7 @@ def restores(action: Action) -> bool:
 
 
 def delays_messages(fault: Action) -> bool:
-    """Whether messages can still be late after this fault has been repaired."""
+    """Whether a message that this fault delays can still be in flight after the repair."""
     link = fault.get("link", {})
     slow = link.get("one_way_delay_ms", [*_HEALTHY_DELAY_MS]) != [*_HEALTHY_DELAY_MS]
     return fault["action"] in ("set_disk", "slow") or slow or link.get("reorder_probability", 0) > 0

@@ -1,4 +1,4 @@
-"""For each protocol, the time limit for recovering from faults and the faults it cannot handle.
+"""Lists how quickly each protocol must recover from faults, and which faults are exempt.
 
 docs/validation/soak.md explains how each bound follows from the protocol's options.
 """
@@ -13,14 +13,16 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 
-#: The largest one-way message delay on a healthy link, in ms. The bounds below use it.
+#: The largest one-way message delay on a healthy link, in ms. The recovery time limits in this
+#: module are computed from it.
 D = 10.0
-#: The recovery bound for a protocol that has no entry in `GUARANTEES` [ms].
+#: The recovery time limit in ms for a protocol that has no entry in `GUARANTEES`.
 DEFAULT_BOUND_MS = 60_000.0
 
 Options = Mapping[str, Any]
 
-#: The faults that are left out by default, because most protocols rely on a durable disk.
+#: The kinds of faults that a soak test leaves out by default. Most protocols rely on their disk, so
+#: they cannot tolerate losing it.
 DISK = ("lost disk",)
 
 
@@ -65,10 +67,10 @@ def _viewstamped(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _ahead_of_the_leader(cluster: Cluster) -> bool:
-    """Whether Zab is stuck because the nodes that do not follow the leader have later epochs.
+    """Whether a Zab cluster is stuck because some nodes have a later epoch than the leader.
 
-    This is true if there is exactly one leader, some nodes do not follow it, and all of those have
-    a later epoch than the leader.
+    Three conditions must hold. There is exactly one leader. At least one node does not follow that
+    leader. Every such node has a later epoch than the leader.
     """
     nodes = [cluster.node(node) for node in range(1, cluster.actors + 1)]
     leaders = [node for node in nodes if node.role == "leader"]
@@ -117,8 +119,8 @@ def _swim(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _omega(o: Options, n: int, faults_ms: float) -> float:
-    # Omega raises a timeout by the increment s each time that it expires wrongly. The square root
-    # is the longest timeout that can build up during the faults.
+    # The Omega detector adds s to a timeout after each false suspicion. The square root below is
+    # the longest that a timeout can grow in this way while the faults last.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
@@ -128,14 +130,14 @@ def _paxos(o: Options, n: int, faults_ms: float) -> float:
 
 
 class Guarantee(NamedTuple):
-    """A protocol's documented promise of how quickly it recovers, and from which faults.
+    """States how quickly a protocol must recover from faults, and which faults are exempt.
 
     Attributes:
         within_ms: Computes the time from the end of the faults until all nodes agree, given the
             options, the number of nodes and the duration of the faults.
         spared: The kinds of faults that the guarantee does not cover.
-        known_limit: Whether a cluster is in a state from which the real system does not recover
-            either, and which the page describes.
+        known_limit: Returns whether a cluster is stuck in a documented state from which the real
+            system does not recover either.
     """
 
     within_ms: Callable[[Options, int, float], float]

@@ -1,4 +1,4 @@
-"""Soak tests: inject random faults, repair everything, and require agreement in time.
+"""Soak tests, which inject random faults, repair them, and check that a leader emerges in time.
 
 >>> import electionlab as el
 >>> found = el.studies.soak(el.Raft(nodes=3), faults=1000)
@@ -43,32 +43,33 @@ from electionlab.studies.soak_testing.nemesis import (
 )
 from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES, agreement_ms
 
-#: How long faults are injected in each run, in ms. If 1.5 times the protocol's recovery time limit
-#: is longer, that time is used instead.
+#: The minimum time in ms for which each run injects faults. A run injects faults for 1.5 times the
+#: protocol's recovery time limit if that is longer.
 FAULTS_MS = 10_000.0
-#: After the faults, all nodes must follow the same leader for this many ms without a break, or the
-#: cluster does not count as recovered.
+#: A cluster counts as recovered once all nodes have followed the same leader for this many ms
+#: without a break.
 STABLE_MS = 1000.0
-#: The cluster sizes to try when the protocol is given as a function.
+#: The cluster sizes to test if the caller passes a function that builds the protocol for a size.
 SIZES = (2, 3, 4, 5, 6, 7)
 #: The maximum number of runs of one fault schedule. The runs have the same faults, but different
 #: random timeouts and message delays.
 MAX_RUNS = 40
 #: The maximum number of fault schedules in one batch.
 MAX_BATCH = 20
-#: Each fault schedule is run (requested faults / _FAULTS_PER_RUN) times, and at least once. A short
-#: soak test thus repeats each schedule less often, and still tries many different schedules.
+#: A soak test divides the requested number of faults by this constant to get the number of runs per
+#: fault schedule (from 1 to MAX_RUNS). A short test thus has few runs per schedule, and still tries
+#: many different schedules.
 _FAULTS_PER_RUN = 5000
 
-#: The actions that are faults, and their names in the report.
+#: Maps each kind of action that counts as a fault to its name in the soak test's report.
 _INJECTED = {
     "crash": "crashes", "pause": "pauses", "partition": "partitions", "cut": "cuts",
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
 }  # fmt: skip
-#: The actions that change a setting. They are counted from the fault schedule, because the engine's
-#: counters also include the actions that restore the setting. The schedule's count is exact,
-#: because these actions always take effect.
+#: The kinds of actions that change a setting of a link, node, disk or clock. The engine's counters
+#: cannot tell such a fault from its repair, so these faults are counted in the fault schedule
+#: instead. That count is exact, because these actions always take effect.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
@@ -76,7 +77,10 @@ AnyProtocol = Protocol | UserProtocol
 
 
 class _Outcome(NamedTuple):
-    """The result of one run. ``broken`` names the violated property, or is empty."""
+    """The result of one run of a soak test.
+
+    ``broken`` is the name of the violated property, or "" if the run passed.
+    """
 
     broken: str
     faults: Counter[str]
@@ -101,7 +105,7 @@ class _Schedule:
 
     @property
     def actions(self) -> list[Action]:
-        """All faults and repairs, sorted latest first, because the engine stores them that way."""
+        """All faults and repairs, sorted from latest to earliest as the engine stores them."""
         return [
             *final_repairs(self.protocol, self.actors, self.faults, self.faults_ms),
             *self.faults,
@@ -109,7 +113,7 @@ class _Schedule:
 
     @cached_property
     def quiet_ms(self) -> float:
-        """The time by which every message that the faults delayed has arrived."""
+        """The time in ms by which all messages delayed by faults have arrived."""
         late = any(delays_messages(fault["do"]) for fault in self.faults)
         return self.faults_ms + (LATE_MS if late else 0)
 
@@ -143,8 +147,8 @@ class _Schedule:
         faults["lost disks"] = report["disks_lost"]
         cluster.run(until=self.quiet_ms)
         broken, agreed_ms = "agreement", 0.0
-        # Wait for agreement repeatedly, because the first agreement may not last. For example, the
-        # leader's lease may be about to expire when the faults end.
+        # Repeat the wait until the nodes agree on a leader and keep agreeing for STABLE_MS. The
+        # first agreement may not last, for example if the leader's lease is about to expire.
         while broken and (left_ms := self.quiet_ms + self.bound_ms - cluster.now) >= 0:
             if not cluster.run_until_leader(left_ms, agreed=True):
                 break
@@ -186,7 +190,9 @@ class _Schedule:
 
 @dataclasses.dataclass(frozen=True)
 class Failure:
-    """A run that violated an invariant or did not recover, with only the faults that cause it.
+    """A failed run of a soak test, reduced to the faults that are needed to make it fail.
+
+    A run fails if it violates an invariant or does not recover in time.
 
     Attributes:
         broken: The name of the invariant, or "agreement" if the nodes did not agree in time or
@@ -201,7 +207,7 @@ class Failure:
 
     @property
     def cluster(self) -> Cluster:
-        """The recorded run, which you can inspect, plot and rewind."""
+        """A `Cluster` that has replayed the failed run. You can inspect, plot and rewind it."""
         cluster = self._schedule.cluster(self._trial, record=True)
         self._schedule.play(cluster)
         return cluster
@@ -282,9 +288,9 @@ class Soak:
 
 
 def _leader_of(protocol: AnyProtocol, node: int) -> int | None:
-    """Returns ``node`` if a cluster can start with that node as its leader.
+    """Returns ``node`` if the protocol accepts that node as the initial leader, or else None.
 
-    Otherwise it returns None, which means that the cluster starts without a leader.
+    With None, the cluster starts without a leader.
     """
     try:
         Cluster(protocol, initial_leader=node or None, seed=0, record=False)
