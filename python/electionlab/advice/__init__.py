@@ -1,1 +1,1 @@
-"""Estimates what each choice of election timeouts would cost a real cluster."""
+"""Recommends election timeouts for a real cluster by simulating failover time and stability."""

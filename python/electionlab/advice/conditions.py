@@ -19,11 +19,12 @@ from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
 
 MAX_MEMBERS = 9
-#: Linux's TCP resends a lost packet after about this many ms plus one round trip.
+#: The retransmission delay of Linux's TCP. A lost packet is resent after about this many ms plus
+#: one round trip.
 RETRANSMISSION_MS = 200.0
 _WITHIN_REGION_MS = 1.0
 
-#: The round trip between each ordered pair of members.
+#: Maps each ordered pair of member numbers to the round-trip time between the two members.
 RoundTrips = dict[tuple[int, int], "Time"]
 
 
@@ -44,8 +45,9 @@ class Time:
     def above(self, ms: Any, *, heavy: bool = False) -> Array:
         """Returns the probability that the duration exceeds ``ms``.
 
-        With ``heavy``, a power law replaces the tail beyond the last given percentile. It starts
-        with the slope of the log-normal tail, so the measurements cannot tell the two apart.
+        With ``heavy``, the tail beyond the last given percentile follows a power law instead of a
+        log-normal curve. Both tails have the same slope at that percentile, so both fit the
+        measurements equally well.
         """
         lognormal = self._survival(np.asarray(ms, dtype=float))
         if not heavy or not self.measured:
@@ -58,7 +60,7 @@ class Time:
         return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, lognormal)
 
     def exceeded_by(self, share: float) -> float:
-        """Returns the time in ms that at most the fraction ``share`` of samples exceeds."""
+        """Returns the duration in ms that is exceeded with a probability of ``share`` or less."""
         low, high = 1e-7, 1e9
         for _ in range(6):
             times = np.geomspace(low, high, 64)
@@ -102,7 +104,7 @@ class Conditions:
 
     @property
     def leaders(self) -> list[int]:
-        """The members to simulate as leader: all, or only member 1 if all links are alike."""
+        """The members to try as the initial leader. If all links are alike, member 1 is enough."""
         alike = len(set(self.round_trips.values())) == 1
         return [1] if alike else list(range(1, self.members + 1))
 
@@ -181,9 +183,10 @@ def _between_regions(given: Any) -> dict[tuple[str, str], Time]:
 
 
 def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
-    """Converts a matrix of round trips to a dict by pair of regions, which it names A, B, C, ...
+    """Converts a matrix of round-trip times to a dict whose keys are pairs of regions.
 
-    The matrix may also be given as a flat list of its upper triangle.
+    The regions get the names A, B, C and so on. The matrix may also be given as a flat list of its
+    upper triangle.
     """
     for size in range(2, MAX_MEMBERS + 1):
         names = "ABCDEFGHI"[:size]

@@ -1,4 +1,7 @@
-"""Simulates one choice of settings to estimate its failover time and needless leader changes.
+"""Simulates a cluster with given timeouts to estimate its failover time and stability.
+
+Stability is measured in needless leader changes, in which a leader is replaced although it has not
+crashed.
 
 docs/validation/advice_method.md explains the estimators.
 """
@@ -29,8 +32,8 @@ _CLASS_RATIO = 1.07
 #: If a simulation without faults shows at least this many leader changes, their rate is counted
 #: directly instead of being computed by `network_formula`.
 _ENOUGH_EVENTS = 20
-#: `network_formula` is rough, so its interval runs from the result divided by this factor to the
-#: result multiplied by it.
+#: The result of `network_formula` is only a rough estimate. Its uncertainty is reported as the
+#: interval from result / factor to result * factor.
 _FORMULA_FACTOR = 10
 
 
@@ -53,7 +56,7 @@ def _mean(values: Array) -> Estimate:
 
 
 class Costs:
-    """Estimates by simulation the failover time and needless leader changes of one setting."""
+    """Estimates the failover time and the needless leader changes for one choice of timeouts."""
 
     def __init__(
         self, family: str, model: Model, conditions: Conditions, trials: int, seed: int
@@ -64,9 +67,10 @@ class Costs:
         self._slowest_ms = max(trip.median for trip in conditions.round_trips.values())
 
     def _run(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
-        """Runs an experiment with the trials split among the possible leaders.
+        """Runs a simulation experiment ``trials`` times, and returns each measured quantity.
 
-        Every call uses the same random numbers.
+        The runs are split evenly among the members that may be the initial leader. Every call uses
+        the same random numbers.
         """
         leaders = self.conditions.leaders
         each = math.ceil(trials / len(leaders))
@@ -87,11 +91,14 @@ class Costs:
     # --- after a crash ----------------------------------------------------------------------------
 
     def failovers_ms(self) -> Array:
-        """Returns each trial's time from the leader's crash to the next leader, or NaN if none."""
+        """Simulates leader crashes, and returns the time in ms until each next election.
+
+        The time is NaN for a run in which no new leader is elected.
+        """
         model, load = self.model, []
         if self.family in ("etcd", "hashicorp") and self.conditions.writes_per_second:
-            # Simulate client writes, because they leave some members' logs behind, and those
-            # members cannot win the election.
+            # Simulate client writes. With writes in progress, some members' logs lag behind at the
+            # crash, and those members cannot win the election.
             gap_ms = max(1000 / self.conditions.writes_per_second, model.interval_ms / 2)
             write = actions.command("leader", "Propose", value=1)
             load = [actions.at_random(write, every_ms=min(gap_ms, 1e9), repair_after_ms=False)]
@@ -109,21 +116,22 @@ class Costs:
         return np.asarray(times[runs["measured"] > 0])
 
     def _hashicorp_detection_ms(self, size: int) -> Array:
-        """Samples the time from a hashicorp/raft leader's crash until a member can run and win.
+        """Samples the time that hashicorp/raft needs to detect a leader crash, in ms.
 
-        The simulated protocol underestimates this time. With the timeout T, a real follower checks
-        only every T to 2T whether the leader has been silent for T, and it refuses to vote until it
-        has noticed.
+        The simulated protocol underestimates this time. Let T be the election timeout. A real
+        follower checks only every T to 2T whether the leader has been silent for T, and it refuses
+        to vote until such a check has failed.
         """
         members, timeout = self.conditions.members, self.model.longest_ms / 2
         a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
-        # Sample the length of the check interval in progress, from 1 to 2 timeouts. The square root
-        # accounts for a random moment being more likely to fall into a long interval.
+        # Sample the length of the interval between two checks, from 1 to 2 timeouts. A random
+        # moment is more likely to fall into a long interval, and the square root produces that
+        # bias.
         period = np.sqrt(1 + 3 * a)
         noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
-        # Wait until a majority has noticed, and add three one-way delays: one for the last
-        # heartbeat and two for the pre-vote.
+        # Take the time at which a majority has noticed the crash, and add three one-way delays: one
+        # for the last heartbeat and two for the pre-vote.
         return np.asarray(np.sort(noticed)[:, members // 2] + 3 * one_way)
 
     # --- without faults ---------------------------------------------------------------------------
@@ -145,7 +153,8 @@ class Costs:
         runs = self._run(watch, trials, **changes)
         changed = runs["leaderships"]
         sent = runs["messages"]
-        # Real servers send empty appends more often than the model, so correct the count.
+        # Real hashicorp/raft servers send empty AppendEntries messages more often than the
+        # simulated ones, so correct the message count.
         if self.family == "hashicorp":
             sent = (
                 sent / 2 + 2 * (self.conditions.members - 1) * span_ms / self.model.replication_ms
@@ -154,7 +163,7 @@ class Costs:
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
     def lease_writes(self) -> Estimate:
-        """Estimates the writes per minute to a Kubernetes lease, at two messages per write."""
+        """Estimates the writes per minute to a Kubernetes lease. Each write is two messages."""
         alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
@@ -169,7 +178,7 @@ class Costs:
         return messages, Rate(Estimate(lognormal, low, high, 0, 0), heavy)
 
     def network_formula(self, *, heavy: bool = False) -> float:
-        """Computes how often per month packet loss and delays cost the leader its majority."""
+        """Computes how often per month the leader loses its majority to packet loss and delays."""
         rates = []
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
@@ -177,8 +186,8 @@ class Costs:
             onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
             # The leader keeps its majority as long as at most this many links are silent.
             spare = len(trips) // 2
-            # etcd checks its quorum only once per election timeout, so it steps down only if too
-            # many links are silent at such a check.
+            # An etcd leader checks for a quorum only once per election timeout, so it steps down
+            # only if too many links are silent at the moment of a check.
             if self.family == "etcd":
                 rate = _count_distribution(shares)[spare + 1 :].sum() / self.model.leader_timeout_ms
             else:
@@ -191,8 +200,8 @@ class Costs:
     def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
         """Estimates how often one link stays silent for longer than the leader's timeout.
 
-        Returns the number of such silences per ms, and the fraction of the time for which the link
-        is overdue.
+        Returns the number of such silences per ms, and the fraction of all time during which the
+        link's current silence exceeds the timeout.
         """
         loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
         chance = (1 - loss) * loss**losses
@@ -200,8 +209,8 @@ class Costs:
         # Both the heartbeat and its reply may need retransmissions.
         chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
         limit = self.model.leader_timeout_ms
-        # The leader measures silence from the previous reply, which arrived one round trip after
-        # the previous heartbeat. Adjust the time left for this heartbeat accordingly.
+        # Compute the longest round trip that this heartbeat may take. The leader's timeout starts
+        # at the previous reply, which arrived one round trip after the previous heartbeat was sent.
         if self.family != "kubernetes":
             limit += trip.median - interval
         times = limit * np.geomspace(1, 30, 80)
@@ -231,8 +240,8 @@ class Costs:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
             return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
 
-        # If stalls of one length depose the leader in every trial, longer ones will too. Bisect for
-        # that length, so that the longer ones need no simulation.
+        # If stalls of one length depose the leader in every simulated run, longer stalls will too.
+        # Find that length by bisection, so that the longer stalls need no simulation.
         certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
         outcomes, heavy, unseen = [], [], 0.0
         for k in classes:
@@ -244,8 +253,9 @@ class Costs:
             if not lost.any():
                 borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
                 if borderline and self.family != "hashicorp":
-                    # An event that was never seen in n trials has a probability below 3/n, with 95%
-                    # confidence (the "rule of three"). Add that to the upper estimate.
+                    # The true probability may still be above zero. If an event never occurs in n
+                    # runs, its probability is below 3/n with 95% confidence (the "rule of three").
+                    # Add that bound to the upper estimate.
                     unseen = float(per_month * shares[k] * 3 / lost.size)
                 break
         if not outcomes:
@@ -259,10 +269,10 @@ class Costs:
         return Rate(lognormal, float(average(np.sum(heavy, axis=0))))
 
     def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
-        """Returns for each trial whether one stall of this length deposes the leader."""
+        """Simulates one stall per run, and returns for each run whether the leader was deposed."""
         model, trials = self.model, max(30, self.trials // 10)
-        # A hashicorp/raft leader steps down on waking if its lease has expired, so no simulation is
-        # needed.
+        # A hashicorp/raft leader always steps down after a pause that outlasts its lease, so the
+        # outcome can be computed without simulation.
         if self.family == "hashicorp":
             since_contact_ms = np.linspace(0, model.replication_ms, trials)
             return np.asarray(since_contact_ms + length_ms > model.leader_timeout_ms)
@@ -276,8 +286,8 @@ class Costs:
             write = actions.command("leader", "Propose", value=1)
             moments += [(first, actions.set_disk("leader", length_ms)), ((first, last), write)]
         else:
-            # The outage begins at a fixed time. To vary where it falls between two lease renewals,
-            # trigger a renewal at a random time before it.
+            # The outage begins at a fixed time, but it should hit a random point between two lease
+            # renewals. So trigger a renewal at a random time before the outage.
             begin, end = self._outage(stalls)
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
@@ -289,12 +299,13 @@ class Costs:
         runs = self._run(stall, trials, network=self._calm)
         if self.family == "etcd":
             return np.asarray((runs["rounds"] > 0) | (runs["censored"] > 0))
-        # The simulator counts a paused leader that resumes as a new leadership, so allow for one.
+        # When a paused leader resumes, the simulator counts that as a new leadership. Do not count
+        # it as a leader change here.
         resumed = int(stalls.kind == "pause")
         return np.asarray((runs["leaderships"] > resumed) | (runs["censored"] > 0))
 
     def _outage(self, stalls: Stalls) -> tuple[list[Any], list[Any]]:
-        """The actions that begin and end an outage of the API server."""
+        """Returns the simulator actions that begin and end a Kubernetes API server outage."""
         server = self.conditions.members + 1
         electors = list(range(1, server))
         if stalls.kind == "disk":
@@ -319,7 +330,10 @@ class Costs:
 
 
 def _count_distribution(chances: Array) -> Array:
-    """The probability that exactly 0, 1, 2, ... of some independent events happen."""
+    """Returns the probabilities that exactly 0, 1, 2, ... independent events happen.
+
+    ``chances`` holds the probability of each event.
+    """
     counts: Array = np.ones(1)
     for chance in chances:
         counts = np.convolve(counts, [1 - chance, chance])
@@ -327,13 +341,11 @@ def _count_distribution(chances: Array) -> Array:
 
 
 def _with_lasting_timeouts(rates: Array) -> float:
-    """Averages the trials' leader changes per month, giving more weight to the stable trials.
+    """Returns etcd's average leader changes per month, weighted by how long each term lasts.
 
-    Each trial stands for a term with its own random election timeouts, and ``rates`` holds the
-    leader changes per month under those timeouts.
-
-    An etcd follower draws its timeout once per term, so terms with long timeouts last longer and
-    cover more of the time. A term is assumed to last a month at most.
+    An etcd follower draws its random election timeout once per term. Each value in ``rates`` is the
+    number of leader changes per month under one such draw. Terms with long timeouts last longer, so
+    they get more weight. A term is assumed to last a month at most.
     """
     ended = -np.expm1(-rates)
     months = np.divide(ended, rates, out=np.ones_like(rates), where=rates > 0)

@@ -1,4 +1,4 @@
-"""Formats times and rates for the table and the figure."""
+"""Formats durations and leader changes per month for the table and the figure of `advise`."""
 
 #: Rates below this many leader changes a month (about one in eight years) are all treated as
 #: equally good.

@@ -26,7 +26,7 @@ _CHOSEN, _FLOOR = "#0072B2", NEGLIGIBLE / 2
 
 @sizes.sized
 def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Draws a row for each setting, with its failover time and its needless leader changes.
+    """Draws a chart that compares the settings by failover time and needless leader changes.
 
     Args:
         advice: The result of `advise`.

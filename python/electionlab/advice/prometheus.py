@@ -1,4 +1,4 @@
-"""Reads round trips and fsync times from the Prometheus pages of a cluster's members."""
+"""Reads round-trip and fsync times from the Prometheus /metrics pages of a cluster's members."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class _Page:
             raise ValueError(f"{self.name} has no samples in Prometheus' text format")
 
     def value(self, name: str) -> float:
-        """The value of a series without labels, or 0 if it is missing."""
+        """Returns the value of the metric ``name``, or 0 if the metric is missing."""
         return dict(self.series(name)).get("", 0.0)
 
     def series(self, suffix: str, label: str = "") -> list[tuple[str, float]]:
@@ -161,10 +161,10 @@ def _fsyncs_per_second(page: _Page) -> float:
 
 
 def _uptime_s(page: _Page) -> float:
-    """Estimates a member's uptime in seconds as the time from its start to its last GC.
+    """Estimates a member's uptime in seconds from the time of its last garbage collection.
 
-    A metrics page has no timestamp, but Go collects garbage at least every two minutes, so the last
-    collection is close to the present.
+    A metrics page has no timestamp. But Go collects garbage at least every two minutes, so the last
+    collection is close to the time at which the page was saved.
     """
     start = page.value("process_start_time_seconds")
     return start and page.value("go_memstats_last_gc_time_seconds") - start

@@ -38,7 +38,9 @@ def _cell(estimate: Estimate, show: Callable[[float], str]) -> str:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Row:
-    """One choice of settings and its costs. Each estimate has a ``value``, ``low`` and ``high``.
+    """One choice of timeout settings, with its estimated failover time and stability.
+
+    Each estimate has a ``value``, and an interval from ``low`` to ``high``.
 
     Attributes:
         setting: The settings by name, with times in ms.
@@ -67,7 +69,11 @@ class Row:
 
 
 def _fastest(rows: list[Row]) -> Row | None:
-    """Returns the most stable row among those whose failover is within 10% of the fastest."""
+    """Returns the settings with the fastest failover, or None if ``rows`` is empty.
+
+    Failover times within 10% of the fastest count as a tie. The settings with the fewest needless
+    leader changes win the tie.
+    """
     best = min((row.failover_median_ms.value for row in rows), default=0)
     close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
     return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
@@ -80,7 +86,9 @@ def _main_cause(row: Row) -> str:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Advice:
-    """The costs of each choice of settings, and the recommended one. Print it to see the table.
+    """The result of `advise`, which compares timeout settings and recommends one of them.
+
+    Print it to see the comparison as a table.
 
     Attributes:
         system: The system's name, as passed to `advise`.
@@ -164,12 +172,15 @@ class Advice:
         return " ".join(parts)
 
     def to_dict(self) -> dict[str, Any]:
-        """Returns everything as plain data, as ``--json`` prints it."""
+        """Returns the advice as the dict that ``--json`` prints."""
         best = self.recommended and dataclasses.asdict(self.recommended)
         return {**dataclasses.asdict(self), "recommended": best, "reason": self.reason}
 
     def to_frame(self) -> pd.DataFrame:
-        """Returns a row for each setting. The columns NAME_low and NAME_high hold the intervals."""
+        """Returns a DataFrame with one row per setting.
+
+        Each estimate NAME has two more columns, NAME_low and NAME_high, that hold its interval.
+        """
         require("pandas")
         import pandas as pd
 
@@ -190,7 +201,7 @@ class Advice:
 
     @property
     def table(self) -> str:
-        """The costs as text, with the intervals in parentheses."""
+        """A text table of each setting's failover time, leader changes and message rate."""
         default, traffic = SYSTEMS[self.system].default, "messages"
         if self.system == "kubernetes":
             traffic = "writes"

@@ -1,4 +1,4 @@
-"""Implements `advise`, which turns measurements into a table of settings and their costs."""
+"""Implements `advise`, which compares timeout settings under a cluster's measured conditions."""
 
 from __future__ import annotations
 
@@ -135,8 +135,8 @@ def _conditions(
         if time.p99 > 30_000:
             raise ValueError(f"{name}={time}: must be at most 30 s at p99")
     writes = _number("writes_per_second", given["writes_per_second"], 10**6)
-    # Writes that queue up share one fsync, so the rate of fsyncs cannot exceed one per mean fsync
-    # time.
+    # Writes that queue up share one fsync, so limit the fsyncs per second to the number that the
+    # disk can complete back to back.
     writes = min(writes, 1000 / max(float(fsync.delay.sample_ms(10_000).mean()), 1e-3))
     if system.family in ("etcd", "kubernetes") and writes:
         stalls = [Stalls("disk", fsync, 3600 * writes), *stalls]
@@ -149,8 +149,8 @@ def _conditions(
 def _rows(
     system: System, conditions: Conditions, settings: Any, cautious: bool, trials: int, seed: int
 ) -> tuple[Row, ...]:
-    # Require 400 trials, because with fewer the confidence interval of the 99th percentile has no
-    # upper limit.
+    # Require at least 400 simulated crashes, because with fewer the confidence interval of the 99th
+    # percentile has no upper limit.
     trials = whole_number("trials", trials, 400, 10**6)
     if settings is None:
         settings = [dict(zip(system.default, each, strict=True)) for each in system.choices]
@@ -159,8 +159,9 @@ def _rows(
     settings = [system.complete(setting) for setting in settings]
     models = [system.model(conditions.members, *setting.values()) for setting in settings]
     shortest = 0.0
-    # If the process pauses are unknown, do not recommend a timeout below the default. HashiCorp's
-    # products are exempt, because HashiCorp itself recommends the shortest setting.
+    # If the user has not said how long processes pause, do not recommend a timeout below the
+    # default. HashiCorp's products are exempt, because HashiCorp itself recommends the shortest
+    # setting.
     if cautious and system.family != "hashicorp":
         shortest = system.model(conditions.members, *system.default.values()).leader_timeout_ms
     return tuple(

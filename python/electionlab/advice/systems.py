@@ -57,7 +57,7 @@ class System:
     caveats: tuple[str, ...]
 
     def complete(self, setting: Any) -> dict[str, int]:
-        """Checks the names and types of some settings, and adds the defaults for the others."""
+        """Validates the given settings, and adds the default for each setting that is missing."""
         if not isinstance(setting, Mapping):
             raise ValueError(f"settings={setting!r}: must be a list such as [{self.default}]")
         for name in setting:
@@ -67,7 +67,7 @@ class System:
         return {name: whole_number(name, value, 1, 600_000) for name, value in given.items()}
 
     def values(self, setting: Mapping[str, int]) -> list[str]:
-        """The values of the settings, in the system's own notation."""
+        """Formats the values of the settings in the system's own notation, such as "15s"."""
         in_seconds = self.family == "kubernetes"
         return [f"{value / 1000:g}s" if in_seconds else str(value) for value in setting.values()]
 
@@ -100,8 +100,8 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    # An idle leader sends an empty append every 50 to 100 ms (one to two CommitTimeouts), so every
-    # 75 ms on average. Only Nomad applies the multiplier to that timeout.
+    # An idle leader sends an empty AppendEntries every one to two CommitTimeouts (50 to 100 ms),
+    # which is every 75 ms on average. Only Nomad applies the multiplier to CommitTimeout.
     return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 

@@ -1,8 +1,9 @@
 """Determines why a leader lost its leadership.
 
-Each rule names a cause only if the logs rule out the others. The old leader's own log decides most
-cases, because a dead, a frozen and an unreachable leader look alike to its followers. The module
-`network` has the rules for a leader that was still running.
+Each rule is a function that tests for one cause. A rule names its cause only if the logs rule out
+the other causes. The old leader's own log decides most cases, because its followers cannot tell
+whether it is dead, frozen or unreachable. The rules for a leader that was still running are in the
+module `network`.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ CAUSES = {
 
 
 def judge(case: Incident) -> Verdict:
-    """Returns the cause of a leader change, as found by the first rule that applies."""
+    """Tries the rules below in order, and returns the first cause of the leader change found."""
     rules = (
         _handed_over, _reported_exit, _process_ended, _log_missing, _clocks_unaligned,
         _reported_stall, _stopped_ticking, _missed_deadline, network.quorum_lost,
@@ -49,13 +50,13 @@ def judge(case: Incident) -> Verdict:
 def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
     """Whether the logs are complete enough to support the verdict.
 
-    The causes "isolated" and "oneway" are inferred from the absence of lines, so they need complete
-    logs.
+    The causes "isolated" and "oneway" are inferred from the absence of log lines, so these two
+    causes need complete logs.
     """
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
-    # If the others elected a leader without the old one, they were healthy, so the logs of the two
-    # leaders are enough.
+    # If the other members elected a new leader without the old leader, they must have been healthy.
+    # The logs of the old and the new leader are then enough.
     return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
 
 
@@ -67,7 +68,7 @@ def _incomplete(case: Incident) -> Verdict:
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
-    """Returns the "unknown" verdict for an incident in which the logs may have missed a leader."""
+    """Returns the verdict "unknown" because the logs may lack the election of one leader."""
     text = (
         f"It is not known who led last, because the logs may lack an election after {case.name} "
         f"stopped leading; {_needed(case)}"
@@ -116,8 +117,9 @@ def _handed_over(case: Incident) -> Verdict | None:
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     if case.form is HASHICORP and not case.exited("follower"):
-        # A timeout whose log line is missing looks like a transfer. But after a timeout the old
-        # leader would be unreachable, so require a line that shows that it was reached.
+        # If a timeout's log line is missing, the election looks like a leadership transfer. But
+        # after a timeout the old leader would be unreachable. So accept a transfer only if a log
+        # line shows that the old leader was reached.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
         if not (case.old and answers) or case.suspicions:
             return None
@@ -177,8 +179,8 @@ def _process_ended(case: Incident) -> Verdict | None:
         and closed[0].at > case.elected - case.timeout / 2
         and not restart
     ):
-        # The election came too soon to have followed a timeout. The leader may have handed over its
-        # leadership, so do not conclude that it was killed.
+        # The election came so soon after the connections closed that no timeout can have caused it.
+        # The leader may have handed over its leadership, so do not conclude that it was killed.
         return None
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
@@ -238,7 +240,8 @@ def _log_missing(case: Incident) -> Verdict | None:
 def _clocks_unaligned(case: Incident) -> Verdict | None:
     """Returns the verdict "unknown" if the members' clocks could not be aligned.
 
-    The rules after this one compare times from different logs, so they would be unreliable.
+    The rules that `judge` tries after this one compare times from different logs, so they need
+    aligned clocks.
     """
     if case.clock_error < case.timeout:
         return None
@@ -251,13 +254,13 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
-    """Finds a stall that the leader logged afterwards, and decides if it was the disk or a pause.
+    """Detects a stall that the leader itself logged, and blames either its disk or a pause.
 
-    etcd blames the disk for every stall, so its report alone does not decide.
+    etcd's own messages blame the disk for every stall, so more evidence is needed. An etcd server
+    that waits for its disk still logs the vote requests that arrive. A paused server logs nothing
+    during the pause, but it reports a slow disk sync afterwards if the pause interrupted a sync.
 
-    An etcd server that waits for its disk still logs the vote requests that arrive. A paused one
-    logs nothing, and reports a slow sync if the pause happened to interrupt one. The other systems
-    send their heartbeats without waiting for the disk.
+    The other systems send their heartbeats without waiting for the disk.
     """
     sync = case.stall(case.old, "fsync", case.noticed) if case.form is ETCD else None
     stall = sync or case.stall(case.old, "late pause", case.noticed)
@@ -273,8 +276,8 @@ def _reported_stall(case: Incident) -> Verdict | None:
     if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
         unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
     if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
-        # etcd does not log disk syncs that take less than a second, so a stall this short could be
-        # either the disk or a pause.
+        # etcd does not log disk syncs that take less than a second. A stall this short could
+        # therefore come from either the disk or a pause, so give no verdict.
         return None
     length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
@@ -289,9 +292,10 @@ def _reported_stall(case: Incident) -> Verdict | None:
 
 
 def _stopped_ticking(case: Incident) -> Verdict | None:
-    """Detects a blocked disk write in etcd by noticing that the leader's tick counter stopped.
+    """Detects a blocked disk write on an etcd leader from its tick counter, which has stopped.
 
-    etcd does not report a blocked write, but the write stops the loop that also counts the ticks.
+    etcd does not report a blocked write. But one loop both writes to disk and counts the timer
+    ticks, so a blocked write also stops the counter.
     """
     requests = case.own.all("asked", case.noticed - case.slack, case.left)
     for a, b in itertools.pairwise(event for event in requests if not event.coarse):
@@ -307,9 +311,10 @@ def _stopped_ticking(case: Incident) -> Verdict | None:
 
 
 def _missed_deadline(case: Incident) -> Verdict | None:
-    """Detects a paused leader by the fact that it stepped down too late.
+    """Concludes that the leader was paused if it stepped down too late.
 
-    A running leader that has lost its majority steps down by a deadline, even if it is cut off.
+    A running leader that has lost its majority steps down by a known deadline, even if it is cut
+    off from the network.
     """
     if not case.exit:
         return None
@@ -317,20 +322,21 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
         # The leader logs how long each follower has been silent, but omits the duration if it
-        # exceeds three leases. A long or missing duration therefore means that the leader noticed
-        # the silence late.
+        # exceeds three lease timeouts. A long or missing duration therefore means that the leader
+        # noticed the silence late.
         logs = (case.own, case.record.unattributed)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
-            # The leader's log may begin just after its reports of silent followers, so the absence
-            # of those reports proves nothing.
+            # The leader's log file begins with the line in which it steps down. Its reports of
+            # silent followers may have come just before that line, so their absence proves nothing.
             return None
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
     elif case.form is HASHICORP and not late and case.new != case.old:
-        # The leader counts as paused if it reported no silent follower although the new leader
-        # could not reach it. This test works even if the clocks are not aligned.
+        # A running leader that is cut off would report silent followers. So the old leader was
+        # paused if the new leader could not reach it and yet it reported no silent follower. This
+        # test works even if the clocks are not aligned.
         missed = case.own.first("silence", case.since, case.left)
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
@@ -341,15 +347,16 @@ def _missed_deadline(case: Incident) -> Verdict | None:
         and not late
         and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
-        # A running leader's socket reads would have timed out together with its followers' reads.
-        # If only the followers' reads timed out, the leader was paused.
+        # If the leader had been running, its socket reads would have timed out at the same time as
+        # the followers' reads. So if only the followers' reads timed out, the leader was paused.
         late = all("timed out" in suspicion.detail for suspicion in case.suspicions.values())
         late = (
             late and bool(case.suspicions) and woke.kind != "resigns" and "timed" not in woke.detail
         )
     elif case.form is ETCD and not case.knows_timeout():
         late = late and not case.exited("no_quorum")
-    # A frozen process does not close its connections, so closed connections rule out a pause.
+    # A paused process does not close its connections, so for ZooKeeper a closed connection rules
+    # out a pause.
     if not late or (case.form is ZOOKEEPER and case.closed()):
         return None
     text = (
@@ -391,8 +398,9 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
             wait = min([wait, *_waits(case, timeout)])
             link = case.own.all("reached silence link", case.since, case.left, member)
             if timeout.peer == case.old and link and link[-1].kind == "reached":
-                # The leader never reported this follower as silent, so heartbeats were arriving.
-                # Any timeout well below the cluster's usual one then counts as too short.
+                # The leader's last log line about this follower shows a working link, so heartbeats
+                # were arriving. In that case, any timeout well below the cluster's usual timeout
+                # counts as too short.
                 limit = 0.6 * case.timeout
         if wait <= limit:
             text = (
@@ -405,7 +413,7 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
 
 
 def _deposed(case: Incident) -> Verdict | None:
-    """Detects a healthy leader that was deposed by a higher term while a majority followed it."""
+    """Detects a healthy leader that had a majority, but stepped down on seeing a higher term."""
     if not (exit := case.exited("higher follower")) or exit.at > case.elected + case.slack:
         return None
     record = case.record
@@ -427,8 +435,8 @@ def _deposed(case: Incident) -> Verdict | None:
         and case.form is HASHICORP
         and not case.own.all("silence", case.since, exit.at, member)
     ):
-        # A running leader would have reported this follower as silent. It did not, so the leader
-        # cannot be assumed to have been healthy.
+        # A running leader would have logged that this follower was silent. The leader's log has no
+        # such line, so the leader may not have been healthy.
         return None
     if not away and case.suspicions.get(member) and network.unevenly_late(case, member):
         text = (
@@ -445,11 +453,11 @@ def _deposed(case: Incident) -> Verdict | None:
 
 
 def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
-    """Whether the logs rule out that the member's election timeout is too short."""
+    """Whether the logs show that the member's election timeout is long enough."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
-        # The leader may use the default heartbeat interval of 100 ms, for which this timeout would
-        # be too short.
+        # The leader's heartbeat interval is unknown. It may be the default of 100 ms, and then this
+        # member's timeout would be too short.
         return False
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False

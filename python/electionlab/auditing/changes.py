@@ -1,4 +1,4 @@
-"""The data classes in an audit's result: leader changes, log lines as evidence, and members."""
+"""The data classes that make up an audit's result: `Change`, `Evidence` and `Member`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def iso(at: datetime.datetime) -> str:
 
 @dataclasses.dataclass(frozen=True)
 class Evidence:
-    """A log line on which a conclusion rests. Control characters in it are escaped.
+    """A log line that supports the audit's conclusion, with control characters escaped.
 
     Attributes:
         at: The line's time, corrected for the offset of the member's clock.
@@ -39,7 +39,7 @@ class Evidence:
 
 @dataclasses.dataclass(frozen=True)
 class Change:
-    """One change of leader. A leader that loses its role and wins it back counts too.
+    """One leader change. The re-election of the same member also counts as a change.
 
     Attributes:
         at: When the new leader was elected.
@@ -68,7 +68,7 @@ class Change:
 
     @property
     def outage(self) -> str:
-        """The time without a leader, in words."""
+        """The time without a leader as text, such as "about 1.2 s"."""
         return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
 
     def summary(self) -> dict[str, Any]:

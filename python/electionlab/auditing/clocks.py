@@ -1,7 +1,8 @@
 """Estimates the offsets between the members' clocks from the order of causes and effects.
 
-If one event caused another, it happened first. Each such pair therefore bounds the difference
-between two clocks from one side. Shortest paths through these bounds give every member an interval.
+A cause happens before its effect. So if one member logs a cause and another logs the effect, the
+two timestamps give a limit for the offset between their clocks. A shortest-path computation
+combines these limits into an interval for each member's offset.
 """
 
 from __future__ import annotations
@@ -58,9 +59,10 @@ class _Bounds:
         self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
 
     def add(self, a: str, b: str, limit: float) -> None:
-        """Records that b's clock is at most ``limit`` ahead of a's, and tightens the other bounds.
+        """Records that b's clock is at most ``limit`` seconds ahead of a's clock.
 
-        A limit that contradicts the known bounds is relaxed until it fits.
+        The bounds for all other pairs of clocks are tightened to match. If ``limit`` contradicts
+        the known bounds, it is raised until it fits.
         """
         most = self.most
         allowed = max(limit, -most[b, a])
@@ -70,7 +72,10 @@ class _Bounds:
 
 
 def align(record: ClusterLog) -> dict[str, Clock]:
-    """Moves all events onto the median member's clock, and returns each member's clock."""
+    """Corrects all event times to one reference clock, and returns each member's offset.
+
+    The reference is the clock whose offset is the median of all members' offsets.
+    """
     members = list(record.logs)
     if not members:
         return {}
@@ -102,12 +107,12 @@ def _delay(cause: LogEvent, effect: LogEvent) -> float:
 def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
-            # Lines with an unknown author cannot be corrected, so their times may be off by the
-            # largest offset of any clock.
+            # If the author of a log line is unknown, its time cannot be corrected. That time may be
+            # off by as much as the largest clock offset.
             if record.unattributed.first("stop late fsync silence"):
                 clock.uncertainty = skew
-            # hashicorp/raft gets no such margin, because its rules rarely compare times from
-            # different logs.
+            # Use half the width of the offset's interval as the uncertainty. hashicorp/raft is
+            # exempt, because the audit rarely compares times from different logs for that system.
             elif record.form is not HASHICORP:
                 clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
@@ -136,10 +141,10 @@ def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
 
 
 def _estimate(low: float, high: float) -> float:
-    """Picks a clock offset within the bounds, and prefers zero or a time zone's offset.
+    """Picks a clock offset between ``low`` and ``high``.
 
-    If neither fits, it takes the middle of a narrow interval, or the end of a wide interval that is
-    nearest to zero.
+    The first choice is zero or the offset of a time zone. If neither fits, a narrow interval gives
+    its middle, and a wide interval gives the end that is nearest to zero.
     """
     nearest = min(max(0.0, low), high)
     if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
@@ -191,9 +196,11 @@ def _etcd_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    """Pairs the line in which a member starts an election with each line that receives its vote.
+    """Yields (cause, effect) pairs of log events for ZooKeeper's votes.
 
-    A member sends a ballot only after it has entered the election, and also sends it to itself.
+    The cause is the line in which a member starts an election. The effect is a line in which any
+    member receives that member's vote. A member also sends each vote to itself, so its own log
+    shows which election the vote belongs to.
     """
     ballots = [(event, ballot(event)) for event in record.all("asked")]
     entered: dict[object, LogEvent | None] = {}
@@ -207,10 +214,10 @@ def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields the lines in which etcd member b reacts at once to a, each with possible causes.
+    """Yields the events in etcd log ``b`` that are immediate reactions to events in log ``a``.
 
-    The possible causes are lines in the log of member a. Both ends log a new connection at the same
-    moment, and voters answer a request at once.
+    Each event comes with a list of its possible causes in log ``a``. Two kinds of event qualify.
+    Both ends log a new connection at the same moment, and a voter answers a vote request at once.
     """
     me, other = b.events[0].member, a.events[0].member
     connections = a.all("reached", peer=me)
@@ -221,16 +228,20 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields the lines in which member b reacts at once to member a, each with possible causes."""
+    """Yields the events in log ``b`` that are immediate reactions to events in log ``a``.
+
+    Each event comes with a list of its possible causes in log ``a``.
+    """
     me, other = b.events[0].member, a.events[0].member
-    # Group the lines in which member a runs for election by the leader that it had given up on.
+    # Collect the log lines in which `a` becomes a candidate. The key is the leader named in `a`'s
+    # preceding timeout.
     campaigns = collections.defaultdict(list)
     for candidate in a.all("candidate"):
         if timeout := a.last("timeout", before=candidate.at):
             campaigns[timeout.peer].append(candidate)
     for asked in b.all("asked", peer=other)[:100]:
-        # Skip requests that member b received as leader, because b may have been paused and logged
-        # them late.
+        # Skip the vote requests that `b` received while it was leader, because `b` may have been
+        # paused and logged them late.
         if asked.detail not in ("", me):
             yield asked, campaigns[asked.detail]
     wins = {event.term: event for event in a.all("won")}
@@ -242,12 +253,12 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
         elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
             if not (won := wins.get(own.term + 1)):
                 continue
-            # Member a won without timing out, so b transferred the leadership and stepped down as
-            # soon as a ran for election.
+            # If `a` won without timing out, `b` transferred the leadership to it. In that case `b`
+            # stepped down as soon as `a` became a candidate.
             if not a.last("timeout retry", won.at - 3, won.at):
                 yield follower, a.all("candidate", won.at - 1, won.at)
-            # Member b reported no silent follower, so it was paused. On waking, it stepped down as
-            # soon as member a reached it.
+            # If the old leader `b` reported no silent follower, it was paused. After the pause, it
+            # stepped down as soon as the new leader `a` reached it.
             elif not b.last("silence", follower.at - 10, follower.at):
                 yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
     for behind in b.all("behind")[:100]:
@@ -257,12 +268,12 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
 def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
     """Estimates how far b's clock is ahead of a's by matching requests with their responses.
 
-    The estimate is the most common time difference between a line and its possible causes in the
-    other log. Returns the number of matches and that difference, or (0, 0.0) if too few lines
-    match.
+    The estimate is the most common time difference between a log line and its possible causes in
+    the other member's log. Returns the number of matches and that difference, or (0, 0.0) if too
+    few lines match.
 
-    hashicorp/raft does not log granted votes, and its other lines do not say which request they
-    answer, so they have to be matched by their timing.
+    The lines have to be matched by their timing, because hashicorp/raft does not log granted votes,
+    and its other lines do not say which request they answer.
     """
     gaps, reactions = [], set()
     find = _hashicorp_reactions if record.form is HASHICORP else _etcd_reactions

@@ -1,7 +1,8 @@
 """Finds the places where lines are missing from a log.
 
-A server goes through its roles and terms in a fixed order. If a line cannot follow the one before
-it, something was cut out in between. A cut that leaves a possible sequence goes unnoticed here.
+A server goes through its roles and terms in a fixed order. If two consecutive log lines violate
+that order, lines are missing between them. Missing lines are not detected if the remaining lines
+still form a valid sequence.
 """
 
 from __future__ import annotations
@@ -55,14 +56,15 @@ _Gaps = Iterator[tuple[LogEvent, LogEvent]]
 
 
 def gaps_in(log: EventIndex, form: Format) -> list[tuple[float, float]]:
-    """Returns the periods in which at least one line of the log is certainly missing."""
+    """Returns the (start, end) times of the periods in which the log certainly lacks a line."""
     found = list(_out_of_order(log, _COMES_AFTER[form]))
     if form is ETCD:
         found += [*_etcd_terms(log), *_etcd_leaders(log)]
     else:
         found += _hashicorp_terms(log) if form is HASHICORP else _zookeeper_epochs(log)
-    # Identical lines within one second may have been dropped as duplicates, so ignore such short
-    # gaps if the timestamps have only whole seconds.
+    # If the timestamps have only whole seconds, two different events within one second can produce
+    # identical lines, and one may have been dropped as a duplicate. So ignore gaps of up to one
+    # second in such logs.
     return [(a.at, b.at) for a, b in found if not (b.coarse and b.at - a.at < 1.01)]
 
 
@@ -75,7 +77,7 @@ def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
 
 
 def _etcd_terms(log: EventIndex) -> _Gaps:
-    """Finds gaps where an etcd member's term rises without a line that explains why."""
+    """Finds gaps in an etcd log by looking for a rise of the term that no line explains."""
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
         expected = event.term - (event.kind == "candidate" and not event.detail)
@@ -89,7 +91,7 @@ def _etcd_terms(log: EventIndex) -> _Gaps:
 
 
 def _etcd_leaders(log: EventIndex) -> _Gaps:
-    """Finds gaps where etcd's lines about following and losing a leader do not pair up."""
+    """Finds gaps in an etcd log by checking that "elected leader" and "lost leader" alternate."""
     before = _CALM
     for event in log.all("lost follows start won"):
         followed = before.peer if before.kind == "follows" else ""
@@ -105,7 +107,7 @@ def _etcd_leaders(log: EventIndex) -> _Gaps:
 
 
 def _hashicorp_terms(log: EventIndex) -> _Gaps:
-    """Finds gaps where a hashicorp/raft candidate skips a term without becoming a follower."""
+    """Finds gaps in a hashicorp/raft log by looking for a candidate that skips a term."""
     before = _CALM
     for event in log.all("follower candidate won"):
         if before.kind == "candidate" and 0 < before.term < event.term - (event.kind != "won"):
@@ -114,7 +116,11 @@ def _hashicorp_terms(log: EventIndex) -> _Gaps:
 
 
 def _zookeeper_epochs(log: EventIndex) -> _Gaps:
-    """Finds gaps where a ZooKeeper member votes with an epoch that it never logged joining."""
+    """Finds gaps in a ZooKeeper log by looking at the epochs in the member's own votes.
+
+    A vote with a newer epoch means that the log lacks the line in which the member joined that
+    epoch.
+    """
     before, joined = _CALM, 0
     for event in log.all("won follows asked"):
         if event.kind != "asked":

@@ -1,4 +1,4 @@
-"""An audit as one HTML page. It has no scripts, loads nothing, and escapes all text."""
+"""Renders an audit as one self-contained HTML page, without scripts and with all text escaped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The facts about one change of leader, from which the module `causes` determines the cause."""
+"""Collects the facts about one leader change, so that the module `causes` can find its cause."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
 
 @dataclasses.dataclass(frozen=True)
 class Verdict:
-    """The cause of a leader change, with its explanation, evidence and time of failure if known."""
+    """The cause of a leader change, with an explanation and the log lines that support it.
+
+    ``began`` is the time at which the old leader failed, or None if the logs do not show it.
+    """
 
     cause: str
     text: str
@@ -36,16 +39,18 @@ class Verdict:
 
 
 class Incident:
-    """The end of one leader's term and the election of the next leader.
+    """The facts about one leader change, from the old leader's failure to the next election.
 
     Attributes:
-        old, new: The ids of the two leaders.
+        old, new: The ids of the old and the new leader.
         since, elected: When the old and the new leader were elected. ``until`` is the time of the
             election after that.
-        own: The old leader's log.
-        exit: The first line in which the old leader no longer leads, if its log has one.
-        suspicions: For each follower that gave up on the old leader, the line in which it did.
-        noticed: When the first follower gave up on the old leader, ignoring much earlier timeouts.
+        own: The events in the old leader's own log.
+        exit: The first log line that shows that the old leader no longer leads, or None.
+        suspicions: For each follower that timed out on the old leader, the log line of that
+            timeout.
+        noticed: When the first follower timed out on the old leader. Timeouts long before the
+            leader change are ignored.
         witnessed: Whether the old leader's log reaches back to before the failure.
         slack: The possible error, in seconds, when times from different logs are compared.
     """
@@ -76,8 +81,8 @@ class Incident:
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
         if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
-            # Other members still heard from the old leader, but its log does not show it stepping
-            # down. Its log must therefore be incomplete.
+            # Other members still heard from the old leader after the failure, but its own log never
+            # shows it stepping down. That log must be incomplete, so do not rely on it.
             self.witnessed = False
 
     @property
@@ -86,7 +91,7 @@ class Incident:
         return self.exit.at if self.exit else math.inf
 
     def exited(self, kinds: str) -> LogEvent | None:
-        """Returns the line that ends the old leader's term, if it is of one of these kinds."""
+        """Returns the log line that ends the old leader's term, if its kind is in ``kinds``."""
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
 
     @property
@@ -95,7 +100,10 @@ class Incident:
         return min(self.noticed, self.left)
 
     def covered(self, member: str) -> bool:
-        """Whether a member's log seems complete, so that absent lines count as evidence."""
+        """Whether a member's log seems to have no missing lines during this leader change.
+
+        Only then does the absence of a log line count as evidence.
+        """
         events = self.record.log(member).events
         end = min(self.elected, self.onset + 20 * self.timeout)
         if not events or self.record.has_gap(member, self.onset - self.timeout, end):
@@ -106,7 +114,7 @@ class Incident:
         if events[-1].at > end - self.slack - 0.1 * self.timeout:
             return True
         # A healthy hashicorp/raft follower may log nothing for a long time, so its log may end
-        # early and still be complete. A candidate would have kept logging.
+        # early and still be complete. This does not apply to a candidate, which keeps logging.
         if self.form is HASHICORP:
             role = self.record.log(member).last("follower timeout candidate won")
             heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
@@ -115,17 +123,18 @@ class Incident:
         return not self.record.all("asked answer reached", end - self.slack, peer=member)
 
     def uncovered(self) -> list[str]:
-        """The members whose logs are missing or incomplete for the incident."""
+        """Returns the members whose logs are missing or incomplete during this leader change."""
         return [member for member in self.record.members if not self.covered(member)]
 
     def has_all_logs(self) -> bool:
-        """Whether the log of every voter seems complete for the incident."""
+        """Whether the log of every voting member seems complete during this leader change."""
         return sum(map(self.covered, self.record.logs)) >= self.record.size
 
     def knows_timeout(self) -> bool:
-        """Whether etcd's election timeout during the incident is known.
+        """Whether the election timeout that etcd used during this leader change is known.
 
-        A value that was only logged after the election may have been changed since.
+        A timeout that was first logged after the election does not count, because the setting may
+        have been changed in between.
         """
         logged = self.record.all("election", before=self.elected)
         return self.settings.source == "given" or bool(logged)
@@ -145,8 +154,8 @@ class Incident:
         if self.form is HASHICORP:
             suspicions = log.all("timeout", self.since, self.elected, self.old)
             if self.term and not suspicions:
-                # Match the timeouts by term instead of by time, which works even if the clocks are
-                # off.
+                # No timeout was found between the two elections, perhaps because this member's
+                # clock is off. Search a wider period for timeouts in the old leader's term.
                 near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
                 suspicions = [e for e in near if e.term == self.term and e.at < self.elected]
             stale = min(self.left, self.elected) - 4 * self.timeout
@@ -172,15 +181,18 @@ class Incident:
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: LogEvent) -> bool:
-        """Whether the line ``exit`` can end the old leader's term. If not, lines are missing."""
+        """Whether the log line ``exit`` can really be the end of the old leader's term.
+
+        If it cannot, the line that ended the term is missing from the log.
+        """
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
         if self.new == self.old and exit.at > self.elected + self.slack:
             return False
-        # If the old leader rejoined under a later leader long before this line, the line belongs to
-        # a later term.
+        # The line `exit` belongs to a later term if the old leader had rejoined the cluster under a
+        # newer leader long before that line.
         margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
         kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
         if self.form is not ZOOKEEPER and self.record.all(
@@ -203,15 +215,15 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "start" and not self.own.last("won", before=exit.at):
-            # A start long before the followers timed out precedes this term, so it cannot be the
-            # term's end.
+            # If the server started long before the followers timed out, it started before it became
+            # leader. Such a start cannot be the end of its term.
             return exit.at > self.noticed - 4 * self.timeout
         if exit.kind == "follower":
             if exit.at > self.elected + self.slack and self.record.all(
                 "asked", self.noticed, exit.at + self.timeout / 2, self.old
             ):
-                # The old leader had already run for election, so it must have stepped down before
-                # this line.
+                # The old leader was already asking for votes, so it must have stepped down earlier
+                # than the log line `exit`.
                 return False
             logs = (self.own, self.record.unattributed)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
@@ -223,7 +235,10 @@ class Incident:
         return exit.kind != "candidate"
 
     def deadline(self) -> float:
-        """Returns the time by which a running leader without a majority must have stepped down."""
+        """Returns the latest time at which the old leader would step down if it was running.
+
+        A leader that has lost its majority and steps down after this time must have been paused.
+        """
         suspicions = sorted(suspicion.at for suspicion in self.suspicions.values())
         needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
         lost = suspicions[needed - 1] if len(suspicions) >= needed else self.elected
@@ -231,9 +246,9 @@ class Incident:
             return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
         if self.exited("no_quorum") or self.left < self.elected:
             return lost + self.timeout + 3 * beat + self.slack
-        # etcd checks once per election timeout whether a majority has answered since the last
-        # check. Unless the leader has missed a tick, the checks come at whole timeouts after its
-        # election, so the time of the next one is known.
+        # An etcd leader checks once per election timeout whether a majority has answered since the
+        # last check. If the leader has missed no timer tick, the checks come at multiples of the
+        # timeout after its election, so the time of the next check can be computed.
         wait = self.timeout
         steady = self.own.last("won late handover", self.noticed - 3600, self.noticed)
         if steady and steady.kind == "won" and not steady.coarse:
@@ -241,14 +256,17 @@ class Incident:
         return self.noticed + 1.5 * beat + wait + self.slack
 
     def stepped_down(self) -> bool:
-        """Whether the old leader stepped down for lack of a majority, and did so in time."""
+        """Whether the old leader stepped down for lack of a majority, and before `deadline`."""
         in_time = self.left < self.deadline() + 30 * (
             self.form is HASHICORP and self.term + 1 == self.won.term
         )
         return bool(self.exited("no_quorum resigns")) and in_time
 
     def unseen_leader(self) -> LogEvent | None:
-        """Returns a line that implies an unlogged leader between the old and the new leader."""
+        """Looks for a sign that a third leader was elected between the old and the new leader.
+
+        Returns the log line that implies such a leader, or None.
+        """
         if self.form is not HASHICORP or self.won.term <= self.term + 1:
             return None
         for leads in self.record.all("silence no_quorum", self.since, self.elected):
@@ -267,17 +285,18 @@ class Incident:
         return None
 
     def last_before_silence(self) -> LogEvent | None:
-        """Returns the last line before a period in which another leader may have gone unlogged.
+        """Looks for a period in which a third leader may have been elected without being logged.
 
-        Returns None if the logs rule out any leader between the old and the new one.
+        Returns the last log line before that period. Returns None if the logs rule out any leader
+        between the old and the new one.
         """
         if not self.term or self.won.term == self.term + 1:
             return None
         log = self.record.log(self.won.member)
         if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
             before = log.last("timeout retry follower", before=ran.at)
-            # The winner ran without timing out, so a leader of the previous term handed over to it.
-            # That leader's election is missing from the logs.
+            # The winner became a candidate without timing out, so the leader of the previous term
+            # must have transferred the leadership to it. The logs lack that leader's election.
             if before and before.kind == "follower":
                 return ran
             late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
@@ -287,8 +306,8 @@ class Incident:
             return None
         if not self.covered(self.won.member):
             return self.won
-        # If the winner's log shows this election and no restart, it would also show any election
-        # since the old leader failed.
+        # For etcd, the winner's log is enough if the winner has not restarted since the old leader
+        # failed. That log would then show any election in between.
         if self.form is not HASHICORP:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
@@ -299,23 +318,26 @@ class Incident:
         return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
 
     def errors(self, after: float, before: float) -> list[LogEvent]:
-        """Returns the lines in which other members report errors in reaching the old leader."""
+        """Returns the log lines in which other members report errors in reaching the old leader."""
         return self.record.all("link probe", after, before, self.old) if self.old else []
 
     def closed(self) -> list[LogEvent]:
-        """The lines in which others find their connections to the old leader closed."""
+        """Returns the log lines that report a closed or refused connection to the old leader."""
         wait = 0.5 if self.form is ZOOKEEPER else 2.2 * self.timeout
         found = self.errors(max(self.since, self.noticed - wait - self.slack), self.elected + 0.5)
         found += self.suspicions.values()
         return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
 
     def refusal(self, member: str, after: float, before: float) -> LogEvent | None:
-        """Returns a "connection refused" line about the member in this period, or None."""
+        """Returns a log line in which a connection to ``member`` is refused, or None."""
         errors = self.record.all("link probe", after, before, member) if member else []
         return next((event for event in errors if "refused" in event.detail), None)
 
     def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
-        """Returns the line in which a member reports a stall that explains a timeout at ``at``."""
+        """Returns the log line in which a member reports a stall, or None.
+
+        A stall counts only if its time and length can explain a timeout at the time ``at``.
+        """
         logs = [self.record.log(member), *[self.record.unattributed] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
         for log in logs:
@@ -328,14 +350,17 @@ class Incident:
         return None
 
     def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[LogEvent, float]]:
-        """Returns each vote request from sender to receiver, with a lower bound on its delay."""
+        """Returns the logged vote requests from ``sender`` to ``receiver``, with their delays.
+
+        Each delay is a lower bound, in seconds.
+        """
         after = max(self.since, self.onset - 2 * self.slack)
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
             if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
-                # The sender's log has a gap that may hide a later request, so the delay cannot be
-                # determined.
+                # The sender's log has a gap, and this request may have been sent during the gap.
+                # Its delay is therefore unknown, so skip it.
                 continue
             unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
             found.append((asked, asked.at - sent.at if sent else unknown))
@@ -346,17 +371,21 @@ class Incident:
         return after < before and (ended or self.record.has_gap(member, after, before))
 
     def prompt(self, sender: str, receiver: str, before: float) -> LogEvent | None:
-        """Returns the first vote request from sender to receiver that was not delayed."""
+        """Returns the first vote request from ``sender`` that reached ``receiver`` promptly."""
         found = self.deliveries(sender, receiver, before)
         limit = 0.1 * self.timeout + self.slack
         return next((asked for asked, delay in found if delay < limit), None)
 
     def failed_at(self, verdict: Verdict) -> float:
-        """Returns when the old leader failed, estimated from the timeouts if no line shows it."""
+        """Returns the time at which the old leader failed.
+
+        If no log line shows that time, it is estimated from the election timeout.
+        """
         began = verdict.began
         if began is None:
-            # The first of several random timeouts tends to expire a little after the minimum, hence
-            # the factor 1.25. ZooKeeper's timeout is not random.
+            # Assume that the leader failed 1.25 election timeouts before the first follower
+            # noticed, because the earliest of several random timeouts tends to be a little above
+            # the minimum. ZooKeeper's timeout is not random, so its factor is 1.
             began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
             if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
                 began = self.left - (self.settings.lease or self.timeout / 2)
@@ -376,7 +405,7 @@ class Incident:
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
     def split_votes(self) -> list[LogEvent]:
-        """Returns the lines that show split votes since the old leader's term."""
+        """Returns the log lines that show a split vote between the two leaders' terms."""
         after = max(self.since, self.onset - self.slack)
         found = self.record.all("split", after, self.elected)
         if self.form is ETCD:

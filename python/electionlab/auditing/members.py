@@ -25,8 +25,9 @@ _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
-#: Some kinds of log line do not name their author. This maps each such kind to the kind of line
-#: that the same member logs next, from which the author can be taken.
+#: Some kinds of log line do not name the member that wrote them. The keys are these kinds. Each
+#: value is the kind of line that the same member logs next, so the author can be copied from that
+#: next line.
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
@@ -104,7 +105,7 @@ def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
 
 
 def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[str]]:
-    """Replaces server addresses in hashicorp/raft events by server ids.
+    """Replaces each server address in the hashicorp/raft events with that server's id.
 
     Returns the servers' names by id, and the set of all ids.
     """
@@ -138,11 +139,12 @@ def _authors(events: Piece) -> set[str]:
 
 
 def _pieces(events: Piece) -> Iterator[Piece]:
-    """Splits a file into the parts that single members wrote, and sets the author of each event."""
+    """Splits a log file's events into one part per member, and sets each event's author."""
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
-    # There are too many different line prefixes for them to be host names, so ignore the prefixes.
+    # A log line's prefix normally names its host. Here there are more distinct prefixes than a
+    # cluster can have members, so they are not host names. Ignore them.
     if len(hosts) > MAX_MEMBERS:
         hosts = {"": events}
         for event in events:
@@ -172,8 +174,9 @@ def _attribute(piece: Piece) -> None:
     authors = _authors(piece)
     attributed = [event for event in piece if event.member]
     turns = sum(a.member != b.member for a, b in itertools.pairwise(attributed))
-    # The members' logs are concatenated rather than interleaved, so a line without an author
-    # belongs to the neighbouring line that is nearest in time.
+    # If the author rarely changes, the members' logs were concatenated rather than interleaved. A
+    # line without an author then gets the author of the previous or the next attributed line,
+    # whichever is nearer in time.
     if authors and turns < len(authors):
         before = attributed[0]
         for after, event in zip(_next_attributed(piece, attributed[-1]), piece, strict=True):
@@ -208,25 +211,26 @@ def _stem(event: LogEvent) -> str:
 
 
 def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
-    """Assigns an author, by elimination, to each part of a log that names no known member.
+    """Finds the author of each part of a log that does not say which member wrote it.
 
-    The author cannot be a peer that the part mentions, or a member that wrote another part at the
-    same time. If several members remain, the part gets the author of the file that it was rotated
-    from.
+    Two kinds of member are ruled out: the peers that this part mentions, and the members that wrote
+    another part at the same time. If one member remains, it is the author. Otherwise the part gets
+    the author of another part with a matching file name or folder, as after log rotation.
     """
     alone = [piece for piece in pieces if len(_authors(piece)) <= 1]
     todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
     done = [piece for piece in alone if piece not in todo]
 
-    # Decide whether all members are known. Clusters usually have an odd size, so if no line lists
-    # the servers, an even number of known ids suggests that one is missing.
+    # Decide whether `known` holds every member of the cluster. It does if a log line lists the
+    # servers. Otherwise assume so only for an odd number of ids, because clusters usually have an
+    # odd size.
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
     all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
 
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
-        # Two exports of one log may overlap. Parts that share several identical lines have the same
-        # author.
+        # The same log may have been exported twice, with an overlap. So if two parts share several
+        # identical lines, they have the same author.
         for other in meanwhile:
             texts = {event.text for event in other}
             if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
@@ -260,7 +264,7 @@ def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
 
 
 def _timeline(events: Piece) -> EventIndex:
-    """Drops duplicate lines, and makes the times increase strictly."""
+    """Indexes one member's events, without duplicates and with strictly increasing times."""
     firsts: dict[tuple[object, ...], LogEvent] = {}
 
     def is_new(e: LogEvent) -> bool:
@@ -270,8 +274,9 @@ def _timeline(events: Piece) -> EventIndex:
     events = list(filter(is_new, events))
     runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
     for place, run in enumerate(runs):
-        # A timestamp in whole seconds is placed midway between its neighbours with precise
-        # timestamps, or else in the middle of its second.
+        # These events have timestamps in whole seconds, so estimate the fraction. Place them midway
+        # between the neighbouring events with precise timestamps. Where there is no such neighbour
+        # within the same second, use the start or end of the second.
         if run[0].coarse:
             low, high = run[0].at, run[0].at + 1
             if place and low < runs[place - 1][-1].at < high:
@@ -306,8 +311,9 @@ def _size(record: ClusterLog) -> int:
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)
-    # The count may include a member twice, by address and by id. If it does not fit the number of
-    # votes that won the last election, derive the size from that number.
+    # `count` may include a member twice, once by address and once by id. So compare it with the
+    # number of votes that won the last election. If that number is not the majority of `count`,
+    # derive the cluster's size from the votes.
     if record.form is HASHICORP:
         tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
         if tallies and count // 2 + 1 != int(tallies[0]):
@@ -316,7 +322,7 @@ def _size(record: ClusterLog) -> int:
 
 
 def mixed(why: str) -> ValueError:
-    """Returns the error for logs that contradict each other."""
+    """Returns the ValueError that says that the logs come from different clusters."""
     return ValueError(
         f"the logs are from different clusters, or the cluster was rebuilt: {shown(why)}; pass "
         "the logs of one cluster"
@@ -334,8 +340,8 @@ def _check_one_cluster(record: ClusterLog) -> None:
             first, known = firsts.setdefault(index[1], (start, addresses))
             if (first.member, first.file) != (start.member, start.file) and not known & addresses:
                 raise mixed(f"{first.file} and {start.file} list entirely different servers")
-    # Members that share no peer belong to different clusters. This test cannot work for ZooKeeper,
-    # whose member ids are the same in every cluster.
+    # If two members' logs mention no server in common, they come from different clusters. Skip this
+    # test for ZooKeeper, because it uses the same member ids in every cluster.
     if record.form is not ZOOKEEPER:
         peer_sets = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
         for a, b in itertools.combinations(peer_sets, 2):

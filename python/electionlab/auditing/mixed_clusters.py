@@ -1,8 +1,8 @@
 """Detects logs that come from different clusters whose members have the same names.
 
-ZooKeeper numbers the members of every cluster alike and logs no cluster id, so only their histories
-tell two clusters apart. Logs that contradict each other raise an error. Logs that merely have
-nothing in common cause a warning.
+ZooKeeper uses the same member numbers in every cluster and logs no cluster id, so two clusters can
+be told apart only by their elections. If the logs contradict each other, the audit raises an error.
+If they merely have no election in common, it gives a warning.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _MAX_NORMAL_SKEW = 2
 
 
 def check_one_history(record: ClusterLog) -> None:
-    """Raises a ValueError if two lines disagree about the election of one term."""
+    """Raises a ValueError if two log lines disagree about who won a term, or when."""
     first: dict[int, LogEvent] = {}
     for event in record.all("won"):
         other = first.setdefault(event.term, event)
@@ -44,7 +44,10 @@ def _place(event: LogEvent) -> str:
 
 
 def _check_ballots(record: ClusterLog) -> None:
-    """Raises a ValueError if two members exchanged votes but logged different transaction ids."""
+    """Raises a ValueError if the votes in two ZooKeeper logs cannot come from one cluster.
+
+    The sign is that two members seem to exchange votes, but log different transaction ids for them.
+    """
     heard = {
         member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
         for member, log in record.logs.items()
@@ -68,7 +71,7 @@ def _check_ballots(record: ClusterLog) -> None:
 
 
 def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
-    """Yields warnings if the logs seem to come from different clusters, but nothing proves it."""
+    """Yields a warning if there is a hint, but no proof, that the logs are from two clusters."""
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):

@@ -1,4 +1,7 @@
-"""Rules for why a running leader lost its majority: failed followers, or slow or cut links."""
+"""Determines why a leader that was still running lost its majority.
+
+The possible causes are failed followers, slow links and cut links.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +27,12 @@ def quorum_lost(case: Incident) -> Verdict | None:
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
-        # Followers that had only stalled would have reached the old leader on waking. The election
-        # happened without the old leader, so stalls are not the cause.
+        # If the followers had only stalled, they would have reached the old leader once they
+        # resumed. But they held the election without the old leader, so stalls are not the cause.
         stalled = {}
     if stalled and _lagging(case):
-        # A slow network would also make the followers time out late, so late timeouts do not show
-        # that they had stalled.
+        # The network was slow, which also makes followers time out late. Their late timeouts are
+        # therefore no evidence of a stall.
         stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
@@ -71,7 +74,7 @@ def _down(case: Incident, member: str) -> LogEvent | None:
 
 
 def _stalled(case: Incident, member: str) -> LogEvent | None:
-    """Returns a line that shows that a follower was stalled, or None.
+    """Returns a log line as evidence that a follower was stalled, or None.
 
     A running follower times out soon after its leader has stepped down, so a much later timeout
     indicates a stall.
@@ -105,10 +108,10 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 
 
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
-    """Returns a line that shows that a follower was frozen while its messages queued up."""
+    """Returns a log line as evidence that a follower was paused while its messages queued up."""
     suspicion = case.suspicions.get(member)
-    # A request that arrives late, but before the follower has timed out, shows that the follower
-    # was frozen. If the link had been cut for that long, the follower would have timed out first.
+    # The follower was paused if it logs a vote request late, but before its own timeout. A cut link
+    # cannot explain that order, because the follower would have timed out while the link was down.
     if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (
@@ -116,8 +119,8 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
             ):
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
-        # A follower that wakes up sends its overdue answer at the same moment as its overdue timer
-        # fires. Look for an answer and a timeout within 30 ms of each other.
+        # When a paused follower resumes, it sends its overdue answer and times out at almost the
+        # same moment. So look for an answer and a timeout within 30 ms of each other.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
@@ -143,16 +146,16 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
 
 
 def _spread(case: Incident, late: _Delays) -> float:
-    """Returns the time from the first to the last of these arrivals, in election timeouts."""
+    """Returns the time between the first and the last late vote request, in election timeouts."""
     times = [event.at for event, _ in late] or [0.0]
     return (max(times) - min(times)) / case.timeout
 
 
 def _lagging(case: Incident) -> _Delays:
-    """Returns the late vote requests on those links that delivered late more than once.
+    """Returns the late vote requests that are evidence of a slow network.
 
-    Such links are slow rather than cut, because a cut link delivers its late requests all at once
-    when it heals.
+    A link counts as slow only if it delivered requests late at several different times. A cut link
+    also delivers requests late, but it delivers them all at once when it heals.
     """
     for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
         links = list(_late_requests(case, case.elected + timeouts * case.timeout))
@@ -175,7 +178,11 @@ def unevenly_late(case: Incident, sender: str) -> bool:
 
 
 def _slow_rounds(case: Incident) -> _Delays:
-    """Returns the slow round trips of a new hashicorp/raft leader, measured on its own clock."""
+    """Returns the slow round trips during and just after a hashicorp/raft election.
+
+    Each item is a log line of the winner and the seconds that the round trip took. All times come
+    from the winner's log, so clock offsets do not matter.
+    """
     log = case.record.log(case.new)
     if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
         return []
@@ -211,14 +218,14 @@ def slow(case: Incident) -> Verdict | None:
 
 
 def cut(case: Incident) -> Verdict | None:
-    """Detects a leader and followers that were all running, but could not reach each other."""
+    """Detects a network cut between a running leader and its running followers."""
     back = _back_in_touch(case)
     side = [
         m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
     ]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
     # hashicorp/raft and ZooKeeper reconnect slowly, so the cut may have healed well before the
-    # first logged contact. Ignore messages after the election for them.
+    # first logged contact. For these two systems, ignore the messages after the election.
     if case.form is not ETCD:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
@@ -264,7 +271,10 @@ def cut(case: Incident) -> Verdict | None:
 
 
 def _received_while_unheard(case: Incident) -> LogEvent | None:
-    """Returns a vote that reached a former ZooKeeper leader while its own votes were being lost."""
+    """Looks for a sign that the old ZooKeeper leader could receive but not send.
+
+    Returns the log line of a vote that it received while its own votes were being lost, or None.
+    """
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
     logged = [member for member in case.others if member in case.record.logs]
@@ -275,7 +285,7 @@ def _received_while_unheard(case: Incident) -> LogEvent | None:
 
 
 def _unanswered(case: Incident, request: LogEvent | None) -> bool:
-    """Whether the old leader received nothing although its vote request was answered."""
+    """Whether a follower answered the old leader's vote request, but no reply arrived."""
     if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
         return False
     end = request.at + case.timeout
@@ -295,10 +305,10 @@ def _only_its_reads_failed(case: Incident) -> bool:
 
 
 def _kept_following(case: Incident) -> bool:
-    """Whether etcd's followers must have received heartbeats until the leader stepped down.
+    """Whether the etcd followers kept receiving heartbeats until the leader stepped down.
 
-    That is the case if they all gave up on the leader about a full timeout after it stepped down,
-    or later.
+    They did if none of them timed out until about one election timeout after the leader stepped
+    down.
     """
     requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
     signs = [*case.suspicions.values(), *(event for event in requests if event.peer != case.old)]
@@ -312,7 +322,7 @@ def _first(events: list[LogEvent | None]) -> LogEvent | None:
 
 
 def _sided_with_old(case: Incident, member: str) -> bool:
-    """Whether a member was on the old leader's side of the cut, and so missed the election too."""
+    """Whether a member missed the election because it was cut off along with the old leader."""
     if member == case.new:
         return False
     after = case.suspicions[member].at
@@ -321,7 +331,7 @@ def _sided_with_old(case: Incident, member: str) -> bool:
 
 
 def was_left_out(case: Incident) -> bool:
-    """Whether the election took place without the old leader."""
+    """Whether the old leader was out of contact with the winner during the election."""
     # For hashicorp/raft, the times of the election and of the first contact both come from the
     # winner's log, so no margin for clock errors is needed.
     slack = 0.05 if case.form is HASHICORP else case.slack
@@ -329,7 +339,7 @@ def was_left_out(case: Incident) -> bool:
 
 
 def _back_in_touch(case: Incident) -> float:
-    """Returns the time of the first contact between the old leader and the new one."""
+    """Returns the time at which the old leader first had contact with the new leader again."""
     if case.new == case.old:
         return case.elected
     if case.form is HASHICORP:
@@ -340,8 +350,8 @@ def _back_in_touch(case: Incident) -> float:
             for e in log.all("reached backs_up", case.elected, case.until, case.old)
         ]
         if case.won.kind != "won":
-            # Only the winner's log shows when contact was restored. Without it, assume that the old
-            # leader was reachable at the election.
+            # Only the winner's log shows when contact was restored, but that log is missing for
+            # this election. Assume that the old leader was reachable at the time of the election.
             return case.elected
     else:
         signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
@@ -349,14 +359,15 @@ def _back_in_touch(case: Incident) -> float:
 
 
 def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
-    """Returns a line that shows that the leader was silent because its outgoing links failed.
+    """Returns a log line as evidence that the old leader could receive but not send.
 
-    Returns None if a stalled disk or a healed cut could also explain the silence.
+    Returns None if a stalled disk or a cut in both directions could also explain why the followers
+    heard nothing from it.
     """
     first = case.first_suspicion if case.form is ETCD else case.suspicions.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
-        # The leader missed an earlier vote request, so it could not receive either. The request
-        # that it did hear came after the cut had healed.
+        # The leader missed an earlier vote request, so the cut blocked both directions. The vote
+        # request `heard` arrived only after the cut had healed.
         return None
     if case.exited("no_quorum resigns") and case.form is not ETCD:
         return case.exit if left_out else None
@@ -371,14 +382,15 @@ def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent
 
 
 def _broken_link(case: Incident) -> LogEvent | None:
-    """Returns the error of a link to the old leader that broke although neither end restarted.
+    """Returns the log line of a failed connection to the old leader, or None.
 
-    etcd's connections have heartbeats of their own, and time out after five seconds.
+    A failure does not count if one of the two servers stopped or restarted. etcd's connections have
+    heartbeats of their own, and time out after five seconds.
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
     if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
-        # The old leader later timed out while following the new leader. That is a separate fault,
-        # so ignore the errors that belong to it.
+        # The old leader later timed out while following the new leader. That timeout belongs to a
+        # separate fault, so end the search for errors before that fault began.
         end = again[0].at - case.timeout
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
@@ -390,9 +402,9 @@ def _broken_link(case: Incident) -> LogEvent | None:
 
 
 def _briefly_cut(case: Incident) -> Verdict | None:
-    """Detects a cut that healed before the leader's deadline to step down.
+    """Detects a network cut that healed before the leader noticed the loss of its majority.
 
-    A broken connection distinguishes such a cut from a pause, because a pause breaks no
+    The evidence is a broken connection. It rules out a pause, because a pause breaks no
     connections.
     """
     alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
@@ -403,7 +415,7 @@ def _briefly_cut(case: Incident) -> Verdict | None:
 
 
 def _campaigned_unheard(case: Incident) -> bool:
-    """Whether at least half of the members ran for election without reaching the old leader."""
+    """Whether the vote requests of at least half the members failed to reach the old leader."""
     heard = case.own.all("asked", case.noticed - case.slack, case.elected)
     unheard = [
         member for member, suspicion in case.suspicions.items()

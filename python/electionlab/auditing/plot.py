@@ -31,7 +31,7 @@ def plot_changes(
     ax: Axes | None,
     size: sizes.Size | None,
 ) -> Axes:
-    """Draws the roles over the time of day, and shades the periods without a leader."""
+    """Draws the members' roles against UTC time, and shades the periods without a leader."""
     ax = trace.plot_roles(ax=ax, title=title)
     began = trace.system["began"]
     rows = 1 if len(changes) <= 3 else 3

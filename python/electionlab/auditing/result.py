@@ -62,7 +62,7 @@ class Audit:
 
     @property
     def headline(self) -> str:
-        """The number of changes and their causes, in one line."""
+        """A one-line summary with the number of leader changes and their causes."""
         count = len(self.changes)
         causes = collections.Counter(change.cause for change in self.changes).most_common()
         listed = ", ".join(f"{times} {cause}" for cause, times in causes)
@@ -71,7 +71,7 @@ class Audit:
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences that state the election timeout, expected failover time and clock offsets."""
+        """The report's sentences on the election timeout, failover time and clock offsets."""
         found = [
             f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
             f"({_SOURCES[self.settings_source]})."
@@ -108,7 +108,7 @@ class Audit:
         }
 
     def to_frame(self) -> pd.DataFrame:
-        """Returns a table with one row per leader change, and the column names of ``--json``."""
+        """Returns a table with one row per leader change. Columns are named as in ``--json``."""
         require("pandas")
         import pandas as pd
 
@@ -117,18 +117,18 @@ class Audit:
 
     @property
     def trace(self) -> ObservedTrace:
-        """The members' roles from shortly before the first change until after the last one."""
+        """A trace of the members' roles that covers all leader changes."""
         return self._views.trace(0, len(self.changes) - 1)
 
     def trace_of(self, change: int) -> ObservedTrace:
-        """The trace around one change, given by its index in `changes`."""
+        """Returns the trace around one leader change, given by its index in `changes`."""
         index = whole_number("change", change, 0, len(self.changes) - 1)
         return self._views.trace(index, index)
 
     def plot(
         self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
     ) -> Axes:
-        """Draws the members' roles and the causes.
+        """Draws the members' roles over time, and labels each leader change with its cause.
 
         Args:
             change: The index of the one change to draw, or None for all.
@@ -148,7 +148,7 @@ class Audit:
         return plot_changes(trace, [one], title, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
-        """Writes a report as a single page without scripts, to attach to an incident."""
+        """Writes the audit as one HTML page without scripts, for use in an incident report."""
         png = b""
         if 0 < len(self.changes) <= _MAX_DRAWN and importlib.util.find_spec("matplotlib"):
             from electionlab.auditing.plot import png_of

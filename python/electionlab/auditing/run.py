@@ -29,7 +29,8 @@ from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.scan import scan
 
-#: The logs of three real etcd servers whose leaders were broken on purpose.
+#: The folder with example logs from a real three-member etcd cluster. Its leader changes were
+#: caused on purpose.
 EXAMPLE = Path(__file__).with_name("example")
 
 Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
@@ -83,8 +84,8 @@ def audit(
     clocks = align(record)
     record.notes += consistency_notes(record, clocks)
     record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
-    # Report gaps only if every line has a known author and the scanner has dropped no repeated
-    # lines. Otherwise the apparent gaps may not be in the files.
+    # Report gaps in the logs only if every line has a known author and the scanner has dropped no
+    # repeated lines. Otherwise a log may seem to have a gap although its file is complete.
     if not (record.unattributed.events or any(log.thinned for log in logs)):
         record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)

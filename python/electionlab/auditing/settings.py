@@ -18,13 +18,13 @@ from electionlab.protocols.presets import etcd_options, presets
 from electionlab.sweeps.failover import simulate_failovers
 
 _TRIALS = 400
-#: Likely values of hashicorp/raft's timeouts in seconds, the likeliest first.
+#: Common values of hashicorp/raft's election timeout in seconds, the most likely first.
 _COMMON_TIMEOUTS = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
 
 
 @dataclasses.dataclass(frozen=True)
 class Settings:
-    """The timing of a cluster, in seconds.
+    """A cluster's timeout settings. All times are in seconds.
 
     Attributes:
         timeout: The minimum time that a follower waits for its leader.
@@ -42,7 +42,11 @@ class Settings:
 
 
 def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | None) -> Settings:
-    """Returns the cluster's timeouts: as given, or else as the logs show, or else the defaults."""
+    """Returns the cluster's timeout settings.
+
+    The arguments take precedence over values from the logs. If neither gives a value, the system's
+    default is used.
+    """
 
     def logged(kind: str) -> float:
         values = [value for e in record.all(kind) if (value := e.span or min(e.term, 1e7))]
@@ -64,7 +68,11 @@ def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | No
 
 
 def settings_at(record: ClusterLog, common: Settings, member: str, at: float) -> Settings:
-    """Returns the timeouts with which an etcd member last started, or else the cluster's."""
+    """Returns the settings that an etcd member logged at its last start before ``at``.
+
+    Returns the cluster-wide settings ``common`` if the member logged none, or if the user gave the
+    timeout.
+    """
     timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
     if timeout and beat and timeout.span and beat.span and common.source != "given":
         return dataclasses.replace(common, timeout=timeout.span, heartbeat=beat.span)
@@ -72,7 +80,10 @@ def settings_at(record: ClusterLog, common: Settings, member: str, at: float) ->
 
 
 def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
-    """Returns how long a hashicorp/raft candidate waited before each retry (1 to 2 timeouts)."""
+    """Returns the seconds that a hashicorp/raft candidate waited before each new election.
+
+    Each wait lasts between one and two election timeouts.
+    """
     log = record.log(member)
     pairs = (
         (log.last("candidate pre_vote", after, e.at), e) for e in log.all("retry", after, before)
@@ -81,15 +92,18 @@ def timer_lengths(record: ClusterLog, member: str, after: float, before: float) 
 
 
 def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
-    """Infers hashicorp/raft's timeouts from when its timers fired, since only Vault logs them."""
+    """Infers hashicorp/raft's timeout settings from the times at which its timers fired.
+
+    They have to be inferred because only Vault logs these settings.
+    """
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():
         for timeout in log.all("timeout")[:10]:
             if not timeout.peer and (began := log.last("follower", before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if waits else 0.0
-    # A leader reports a silent follower as soon as its lease has run out, so the reported silences
-    # reveal the length of the lease.
+    # Estimate the leader's lease timeout. The leader logs how long a follower has been silent as
+    # soon as the silence exceeds that timeout, so the logged durations are close to it.
     spans = [event.span for event in record.all("silence") if event.span > 0.04]
     round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
     lease = min(statistics.multimode(round_ones), default=0.0)

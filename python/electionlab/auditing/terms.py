@@ -1,4 +1,7 @@
-"""Finds the leader of each term. Leaders are ordered by term, so clock errors do not matter."""
+"""Finds the leader of each term in a cluster's logs.
+
+The leaders are sorted by term rather than by time, so clock errors do not matter.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ class Term:
 
 
 def complete(record: ClusterLog) -> None:
-    """Fills in the terms and leaders that a line leaves out, from the lines around it."""
+    """Fills in missing terms and leaders in the log events, using the neighbouring lines."""
     for log in record.logs.values():
         if record.form is HASHICORP:
             _complete_hashicorp(log)
@@ -41,15 +44,18 @@ def complete(record: ClusterLog) -> None:
         for won in log.all("won"):
             candidate = log.last("candidate won", won.at - 60, won.at)
             if candidate and candidate.kind == "candidate":
-                # Old versions do not log the term when they win, so take it from the preceding
-                # "candidate" line.
+                # Old server versions omit the term from the log line about winning an election, so
+                # take the term from the preceding "candidate" line.
                 won.term = max(won.term, candidate.term)
     if record.form is ZOOKEEPER:
         _correct_leaders(record)
 
 
 def _correct_leaders(record: ClusterLog) -> None:
-    """Replaces the leaders inferred from ZooKeeper's votes by those that logged their own win."""
+    """Corrects the ZooKeeper leaders that were only inferred from votes.
+
+    If a member logged that it won an epoch, that member replaces the inferred leader of the epoch.
+    """
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
         agrees = [
@@ -68,8 +74,9 @@ def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
-    # "New leader elected" lines come from Consul's gossip and have no term. A restarted member may
-    # hear old ones again, so take the term only from a later timeout on the same leader.
+    # Consul's "New leader elected" lines have no term. They come from gossip, so a restarted member
+    # may log outdated ones. Give such a line a term only if the member later times out while
+    # following the same leader, and use the term of that timeout.
     for follows in log.all("follows"):
         after = log.first("timeout follows start", follows.at)
         if after and after.kind == "timeout" and after.peer == follows.peer:
@@ -77,7 +84,7 @@ def _complete_hashicorp(log: EventIndex) -> None:
 
 
 def ballot(event: LogEvent) -> tuple[int, ...]:
-    """Parses a ZooKeeper notification as (decided, round, epoch, zxid, leader)."""
+    """Parses a ZooKeeper vote as (sender is leading, round, epoch, zxid, proposed leader)."""
     pairs = re.findall(r"n\.(\w+):(\w+)", event.detail)
     pairs = pairs or [pair[::-1] for pair in re.findall(r"\b(\w+) \(n\.(\w+)", event.detail)]
     fields = {name.lower(): value for name, value in pairs}
@@ -89,7 +96,7 @@ def ballot(event: LogEvent) -> tuple[int, ...]:
 
 
 def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
-    """Returns the vote that a ZooKeeper member settled on, given the notifications it received."""
+    """Returns a ZooKeeper member's final vote in an election, from the votes that it received."""
     cast = [(ballot(vote), vote) for vote in votes]
     own = [vote for vote, line in cast if line.peer == line.member]
     last = own[-1] if own else max(vote for vote, _ in cast)
@@ -114,7 +121,8 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
             leads, _, epoch, _, leader = _outcome(votes, size)
             follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
             if follows.peer == follows.member or stated > epoch + 1:
-                # These votes may belong to an earlier election, so treat the leader as unknown.
+                # The votes that were found may belong to an earlier election, so treat the leader
+                # as unknown.
                 follows.peer = ""
         after = log.first("epoch asks", follows.at)
         if stated:
@@ -122,8 +130,9 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
         elif after and after.kind == "epoch":
             follows.term = after.term
         elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
-            # A member's first vote in the next election carries the epoch that it last joined. A
-            # lower epoch than expected means that it failed to sync, so the epoch is unknown.
+            # A member's first vote in the next election states the epoch that the member last
+            # joined. If that epoch is lower than expected, the member failed to sync with this
+            # leader, and the leader's epoch stays unknown.
             epoch = min(ballot(own[0])[2], 2**32)
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
@@ -133,7 +142,7 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
 
 
 def terms_of(record: ClusterLog) -> list[Term]:
-    """The terms that had a leader, in order."""
+    """Returns the terms that had a leader, oldest first."""
     found: dict[int, Term] = {}
     for event in record.all("won"):
         found[event.term] = Term(event.term, event.member, event)
@@ -152,8 +161,8 @@ def terms_of(record: ClusterLog) -> list[Term]:
             for vote in record.all("asked", before=first.at)
         )
         if leads_on or any(suspicion.term == first.term for suspicion in suspicions):
-            # A follower only reconnected to the existing leader, so this line does not mark an
-            # election.
+            # This log line only shows a follower reconnecting to an existing leader, so it does not
+            # mark an election.
             terms[0].began = None
     if terms and terms[0].began and (earlier := _leader_before(record, terms[0].began)) is not None:
         terms.insert(0, Term(0, earlier, None))
@@ -161,7 +170,10 @@ def terms_of(record: ClusterLog) -> list[Term]:
 
 
 def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
-    """Returns the leader's id at the start of the logs, "" if unknown, or None if nobody led."""
+    """Returns the id of the member that was leader when the logs begin.
+
+    Returns "" if there was a leader but its id is unknown, and None if there was no leader.
+    """
     if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
         # etcd and hashicorp/raft use term 1 for their initial configuration, so the leader of term
         # 2 has no predecessor.
@@ -170,16 +182,16 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
         return lost[-1].peer
     winner = first.member if first.kind == "won" else first.peer
     for member, log in record.logs.items():
-        # A paused leader notices its successor late, so search the other members' logs until a
-        # minute after the election.
+        # A paused leader notices late that it has been replaced. So for every member except the
+        # winner, search the log until one minute after the election.
         limit = first.at + 60 * (member != winner)
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
-            # A ZooKeeper member's own votes state its epoch, which shows whether it led the
-            # previous epoch.
+            # A ZooKeeper member's vote states the member's epoch. Use the vote to check that this
+            # member led the epoch just before the first logged election.
             if votes := log.all("asked", ended.at, ended.at + 2, member):
-                # A server also logs a shutdown if it was chosen but never began to lead, so check
-                # that it really led.
+                # A server also logs a leader shutdown if it was elected but never began to lead, so
+                # check that this server really led.
                 led = "sufficient" in ended.detail or ended.at > first.at
                 return member if led and ballot(votes[0])[2] == first.term - 1 else ""
             rivals = len(record.logs) < record.size or record.all("won", first.at, ended.at)

@@ -1,4 +1,4 @@
-"""Indexes each member's log events by time, and holds the facts about the whole cluster."""
+"""Defines `EventIndex`, a searchable list of log events, and `ClusterLog`, a cluster's logs."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class EventIndex:
     def all(
         self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
     ) -> list[LogEvent]:
-        """The events of these kinds ("*" for any), optionally only those about one peer."""
+        """Returns the events of these kinds ("*" for all), optionally only those about ``peer``."""
         found = self._slices(kinds, after, before, slice(None))
         return sorted((e for e in found if not peer or e.peer == peer), key=time_of)
 
@@ -65,7 +65,7 @@ class EventIndex:
 
 @dataclasses.dataclass
 class ClusterLog:
-    """Everything that the logs of one cluster say.
+    """The events from all logs of one cluster, with the cluster's members and size.
 
     Attributes:
         form: The log format, which identifies the system.
@@ -90,7 +90,7 @@ class ClusterLog:
     gaps: dict[str, list[tuple[float, float]]] = dataclasses.field(default_factory=dict)
 
     def log(self, member: str) -> EventIndex:
-        """A member's events. There are none if its log is missing."""
+        """Returns a member's log events. The result is empty if the member's log is missing."""
         return self.logs.get(member) or EventIndex()
 
     def all(
@@ -101,11 +101,11 @@ class ClusterLog:
         return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
 
     def has_gap(self, member: str, after: float, before: float) -> bool:
-        """Whether a known gap in a member's log reaches into this period."""
+        """Whether a member's log is known to lack lines between ``after`` and ``before``."""
         return any(start < before and after < end for start, end in self.gaps.get(member, ()))
 
     def name(self, member: str) -> str:
-        """A member's name, or else its id, safe to print."""
+        """Returns a member's name, or its id if it has no name, escaped for printing."""
         return shown(self.names.get(member, member), 80)
 
     def short_text(self, event: LogEvent) -> str:

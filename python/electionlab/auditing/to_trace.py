@@ -19,15 +19,15 @@ _MESSAGES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
 
 @dataclasses.dataclass(frozen=True)
 class Views:
-    """Builds traces from the roles that the members logged and the faults that the audit found."""
+    """Builds traces for plotting from the members' logged roles and the audit's findings."""
 
     record: ClusterLog
     cases: Sequence[tuple[Incident, Verdict]]
 
     def trace(self, first: int, last: int) -> ObservedTrace:
-        """Returns the trace around the changes with indexes from ``first`` to ``last``.
+        """Returns a trace that covers the leader changes with indexes ``first`` to ``last``.
 
-        Its time 0 is the Unix time in ``system["began"]``.
+        The trace's entry ``system["began"]`` holds the Unix time that corresponds to its time 0.
         """
         record, cases = self.record, self.cases[first : last + 1]
         times = [case.failed_at(verdict) for case, verdict in cases]
@@ -53,7 +53,7 @@ class Views:
         return recorder.trace(_ns(max(times) + margin - start))
 
     def _deduced(self, member: str) -> Iterator[LogEvent]:
-        """Yields the events that the audit deduced for a member, which its log does not show."""
+        """Yields a member's events that the audit deduced but no log shows, such as a crash."""
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if member == case.new:
@@ -61,8 +61,9 @@ class Views:
             if member == case.old:
                 yield LogEvent("leader", max(case.since, 0.0), term=case.term)
                 if case.elected - case.slack < case.left < case.elected + case.slack:
-                    # The old leader stepped down within the clock error of the election. Show it
-                    # stepping down first, because the logs do not prove an overlap.
+                    # The old leader stepped down so close to the election that clock errors hide
+                    # which came first. Show it stepping down first, because the logs do not prove
+                    # that there were two leaders at once.
                     yield LogEvent("follower", case.elected - 1e-5)
                 if verdict.cause == "paused":
                     yield LogEvent("follower", failed + 1e-6)
@@ -98,7 +99,7 @@ class Views:
             recorder.view(at, node, *seen)
 
     def _add_requests(self, recorder: Recorder, nodes: dict[str, int], start: float) -> None:
-        """Adds to the trace each vote request that both its sender and its receiver logged."""
+        """Adds a vote request to the trace if both its sender and its receiver logged it."""
         pairs: dict[LogEvent, LogEvent] = {}
         for asked in self.record.all("asked", start):
             if asked.detail in _MESSAGES:

@@ -1,8 +1,9 @@
-"""Judges whether Raft allows a recorded run; see docs/guides/your_own_raft.md.
+"""Checks whether a recorded run obeys Raft's rules; see docs/guides/your_own_raft.md.
 
-Three readers (`etcd`, `native` and `text`) turn a file into the events of `record`. If the record
-is complete, `replay` reconstructs every server's state. If it has gaps, `search` looks for a run
-that explains it. Both use `spec` to ask the engine's Raft what a server may do.
+The readers `etcd`, `native` and `text` turn a file into a `Record`, which is a list of events. If
+the record is complete, the module `replay` reconstructs every server's state. If events are
+missing, the module `search` looks for a valid Raft run that fits the recorded events. Both modules
+use `spec`, which runs the engine's Raft to decide what a server may do.
 """
 
 from pathlib import Path

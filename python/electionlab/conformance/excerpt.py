@@ -1,4 +1,4 @@
-"""Turns the events that lead to a verdict into a trace, for the plots and the debugger."""
+"""Converts the recorded events around a violation to a trace, for the plots and the debugger."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from electionlab.conformance.record import FROM_LEADER, NOBODY, Message, RaftEve
 from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.traces.observed import Recorder
 
-#: A server's role, its term, and the leader that it has heard from.
+#: What a plot shows about one server: its role, its term, and the leader that it last heard from.
 _View = tuple[str, int, str]
 _MS = 1_000_000
 _NEVER = 10**15
@@ -49,8 +49,8 @@ class Excerpt:
         self._rows = Recorder("raft", len(names), {"server": "Raft"}, messages=_KINDS, names=names)
         self._sent: dict[Message, tuple[int, int]] = {}
         self._arrivals = {e.message: e.line for e in self.shown if e.kind == "receive"}
-        # Start every server as a follower, because a server that has no lines in the record was
-        # presumably running.
+        # Show every server as a follower at first, because even a server without any recorded
+        # events was presumably running.
         views = dict.fromkeys(self.servers, ("follower", 0, NOBODY))
         now = 0
         for place, (e, view) in enumerate(events[: ends[-1] + 1]):
@@ -68,7 +68,7 @@ class Excerpt:
         self.trace = self._rows.trace(now + 2 * _MS)
 
     def steps(self) -> dict[int, int]:
-        """Maps each marked line of the record to the number of its event in the trace."""
+        """Maps each marked line number of the input file to its event number in the trace."""
         columns = self.trace.columns
         return {
             e.line: int(columns["step"][columns["time_ns"] <= place * _MS][-1])
@@ -108,9 +108,10 @@ class Excerpt:
 
 
 def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _View]]:
-    """Returns the events worth showing, each with its server's role, term and leader afterwards.
+    """Returns the events worth showing, each paired with the server's new role, term and leader.
 
-    If the record holds several clusters, only the one with the marked lines is used.
+    A file may hold the runs of several clusters, one after another. Only the run that contains the
+    line numbers in ``marked`` is used.
     """
     events: list[RaftEvent] = []
     for e in record.events:

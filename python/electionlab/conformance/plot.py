@@ -17,7 +17,7 @@ from electionlab.traces import timeline
 
 @sizes.sized
 def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.Size | None) -> Axes:
-    """Draws an excerpt with the record's line numbers in place of times."""
+    """Draws part of a recorded run. The time axis shows the line numbers of the input file."""
     ax = excerpt.trace.plot(
         ax=ax, start_ms=0.01, title=title, logs=False, late_after_ms=math.inf, labels="none"
     )

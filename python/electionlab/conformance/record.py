@@ -7,15 +7,15 @@ import dataclasses
 import functools
 from typing import Any, NamedTuple
 
-#: A configuration as (voters, outgoing voters). The second part is empty except during a
-#: joint-consensus change.
+#: A cluster configuration as (voters, outgoing voters). The outgoing voters are empty except during
+#: a joint-consensus membership change.
 Voters = tuple[tuple[str, ...], tuple[str, ...]]
-#: The vote of a server that has not voted.
+#: The value that stands for "no server", for example as the vote of a server that has not voted.
 NOBODY = ""
 
 
 class Log(NamedTuple):
-    """A Raft log, reduced to the terms of its entries and stored as runs of equal terms.
+    """A Raft log that keeps only the term of each entry, in run-length encoding.
 
     Attributes:
         last: The index of the last entry.
@@ -49,7 +49,7 @@ class Log(NamedTuple):
         return Log(last, starts, terms, self.changes)
 
     def agrees(self, other: Log, index: int) -> bool:
-        """Whether both logs may have the same entry at an index."""
+        """Whether both logs have an entry at ``index``, and the two entries may be the same."""
         if index > self.last or index > other.last:
             return False
         mine, theirs = self.term_at(index), other.term_at(index)
@@ -64,7 +64,7 @@ class Log(NamedTuple):
 
 
 class Entry(NamedTuple):
-    """The term and index of an entry, and the line that reveals it."""
+    """A Raft log entry's term and index (``at``), and the input line that mentions the entry."""
 
     term: int
     at: int
@@ -101,7 +101,7 @@ class Message(NamedTuple):
 
     @property
     def acknowledges(self) -> bool:
-        """Whether the message tells a leader that entries are stored."""
+        """Whether this is a successful AppendReply that acknowledges at least one entry."""
         return self.kind == "AppendReply" and bool(self.ok and self.at)
 
 
@@ -110,7 +110,9 @@ FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
 
 @dataclasses.dataclass(slots=True, eq=False)
 class RaftEvent:
-    """One line of a record: an event on one server. A field is None if the line does not show it.
+    """An event on one Raft server, read from one line of a recorded run.
+
+    A field is None if the line does not show its value.
 
     Attributes:
         kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
@@ -142,7 +144,7 @@ class RaftEvent:
 
     @property
     def log_end(self) -> Entry | None:
-        """The server's last entry, if the line shows both its term and its index."""
+        """The server's last log entry, or None if this event lacks the entry's term or index."""
         m, term, index = self.message, self.last_term, self.last
         if m and m.kind == "VoteRequest" and self.kind == "send":
             term, index = m.at_term, m.at
@@ -150,14 +152,14 @@ class RaftEvent:
 
     @property
     def length(self) -> int | None:
-        """The length of the server's log, if the line shows or implies it."""
+        """The length of the server's Raft log, or None if this event does not reveal it."""
         if self.kind == "discard":
             return max(0, int(self.detail) - 1)
         return end.at if self.last is None and (end := self.log_end) else self.last
 
 
 class Disk(NamedTuple):
-    """A server's persistent state, and the line of the record at which the server reached it."""
+    """A Raft server's persistent state, and the input line at which the server entered it."""
 
     term: int = 0
     vote: str = NOBODY

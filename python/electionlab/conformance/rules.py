@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
-#: Maps each rule to the invariant that it protects, or to None. The invariants have the same names
-#: as in the model checker.
+#: The keys are the names of the Raft rules that a recorded run can break. Each value names the
+#: model checker's invariant that the rule protects, or is None.
 RULES = {
     "term_never_decreases": "one_leader_per_epoch",
     "terms_come_from_elections": "one_leader_per_epoch",
@@ -40,7 +40,7 @@ RULES = {
 
 
 class BrokenRuleError(Exception):
-    """Raised when no run that Raft allows can explain the event that is being judged.
+    """Raised when a recorded event cannot occur in any valid Raft run.
 
     Attributes:
         rule: A key of `RULES`.
@@ -67,11 +67,14 @@ class OutOfStepsError(Exception):
 
 
 class StepLimit:
-    """Limits a search by steps rather than by time, so that all machines give the same verdict."""
+    """A limit on the work of a search, counted in steps.
+
+    A time limit is not used, because the verdict would then depend on the machine's speed.
+    """
 
     #: The number of steps charged each time the search processes one event.
     PER_EVENT = 10
-    #: The number of steps that every search may take, on top of an allowance per event.
+    #: The fixed part of the step limit. The limit also grows with the number of events.
     BASE = 3_000_000
 
     def __init__(self, events: int) -> None:
@@ -85,14 +88,14 @@ class StepLimit:
             raise OutOfStepsError
 
     def spend_once(self, question: object, steps: int) -> None:
-        """Charges steps for a query only the first time, because its answer is then cached."""
+        """Charges ``steps`` only the first time a question is asked, as answers are cached."""
         if question not in self._paid:
             self._paid.add(question)
             self.spend(steps)
 
 
 def at(line: int) -> str:
-    """Returns "at line N" for a sentence, or "at the start" for line 0."""
+    """Returns the phrase "at line N" for an error message, or "at the start" for line 0."""
     return f"at line {line}" if line else "at the start"
 
 
@@ -122,7 +125,7 @@ def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
 
 
 def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
-    """Returns the violation for becoming candidate or leader without a new election."""
+    """Returns the violation for a server that becomes candidate or leader without an election."""
     if role == "candidate":
         description = f"runs for election without raising its term {term}"
         return BrokenRuleError("terms_come_from_elections", description, line)
@@ -131,7 +134,10 @@ def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
 
 
 def false_claim(m: Message, term: int | None, commit: int | None, last: int | None) -> str:
-    """Describes the field of a message that contradicts its sender's state, or returns ""."""
+    """Checks a message against its sender's term, commit index and last log index.
+
+    Returns a description of the first contradiction, or "" if there is none.
+    """
     if term not in (None, m.term):
         return f"term {m.term}, but it is in term {term}"
     if m.kind.endswith("Reply") and not m.acknowledges:

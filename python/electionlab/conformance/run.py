@@ -31,18 +31,19 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: The values of the argument ``missing``, which says what a record may leave out.
+#: The allowed values of the argument ``missing`` of `conform`, each with its meaning. The argument
+#: says which events may be absent from a recorded run.
 MISSING = {
     "nothing": "the record is complete",
     "events": "events may be missing, but every restart is recorded",
     "restarts": "any event may be missing, even a restart",
 }
 _MAX_BYTES = 256_000_000
-#: A violation at most this many lines before the first sign of missing lines is not trusted,
-#: because the missing lines may have caused it.
+#: Missing lines can cause a false violation shortly before they are first noticed. So a violation
+#: may be dismissed if it comes at most this many lines before the first sign of missing lines.
 _NEAR = 200
-#: The rules that can seem to be broken when a few lines are missing, even before the record shows
-#: any other sign of the missing lines.
+#: The rules that a few missing lines can appear to break. Such a false violation may come before
+#: any other sign that lines are missing.
 _LIKE_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
@@ -106,9 +107,10 @@ class Conformance:
 
     @property
     def trace(self) -> ObservedTrace:
-        """A trace of the events that lead to the verdict, placed one millisecond apart.
+        """A trace of the recorded events that lead to the verdict, for plotting.
 
-        It has up to 2,000 events before each line of `evidence`.
+        The events are placed one millisecond apart. The trace has up to 2,000 events before each
+        line of `evidence`.
         """
         return self._excerpt(2000).trace
 
@@ -126,7 +128,7 @@ class Conformance:
         return plot_excerpt(excerpt, self._headline, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
-        """Writes `trace` as an HTML debugger page that opens at the event that breaks a rule."""
+        """Writes `trace` as an HTML debugger page. The page opens at the violation, if any."""
         excerpt = self._excerpt(2000)
         bookmarks = {
             f"Line {n}: {self.sentence if n == self.line else 'the earlier event'}.": step
@@ -220,7 +222,7 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
 
 
 class _Finding(NamedTuple):
-    """The result of checking a record, assuming that it omits only what ``missing`` allows.
+    """The result of checking a recorded run. ``missing`` says which events it may lack.
 
     Attributes:
         doubt: A reason why there is no verdict, even if a rule seems to be broken.
@@ -240,7 +242,8 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
         try:
             replay.judge(e)
         except BrokenRuleError as broken:
-            # If the same rule seemed broken earlier but was excused, report that first occurrence.
+            # The replay may have excused an earlier violation of the same rule, because a line
+            # might have been missing. If so, report that earlier violation instead.
             same = (first for first in replay.excused if first.rule == broken.rule)
             return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
     if not replay.excused:
@@ -265,9 +268,10 @@ def _search(record: Record, missing: str) -> _Finding:
 
 
 def _violation_before_gap(record: Record) -> _Finding | None:
-    """Replays the trace up to the first sign of missing lines, and returns any violation there.
+    """Replays the trace up to the first sign of missing lines, and returns any violation found.
 
-    A real violation can make later lines look as if something were missing.
+    This check comes first, because a real violation can make a complete trace look as if later
+    lines were missing.
     """
     if record.gap is None or not record.replayable:
         return None
@@ -283,8 +287,8 @@ def _find(record: Record, asked: str | None) -> _Finding:
     missing = asked or record.missing
     if obstacle := _obstacle(record):
         return _Finding(missing, doubt=obstacle)
-    # An etcd trace does not say whether it is complete, so that is only a guess unless the caller
-    # has stated it.
+    # An etcd trace does not say whether it is complete. So unless the caller has passed `missing`,
+    # the value that the reader chose is only a guess.
     guessed = asked is None and record.format == "etcd"
     if guessed and (found := _violation_before_gap(record)):
         return found
@@ -299,14 +303,14 @@ def _find(record: Record, asked: str | None) -> _Finding:
 
 
 def _obstacle(record: Record) -> str:
-    """Returns the reason why a record cannot be judged at all, or "" if it can."""
+    """Returns the reason why a recorded run cannot be checked at all, or "" if it can."""
     if len(record.servers) > MAX_SERVERS:
         return f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        # An electionlab trace can be judged even without such events, because its header describes
-        # a valid initial state.
+        # An electionlab trace can be checked even if no event shows a term, vote or entry, because
+        # its header supplies the servers' initial disks.
         if not record.disks:
             return "no event shows a term, a vote or an entry"
     return ""

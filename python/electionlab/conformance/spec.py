@@ -1,9 +1,11 @@
 """Decides what a Raft server may do by running the engine's own Raft on small examples.
 
-Each question puts one node of an `electionlab.RaftLog` cluster into a state, gives it one input and
-looks at the result, or at the invariants that the engine finds broken. Raft's rules only compare
-terms and indexes, so a question replaces them with their ranks. A long record then asks just a few
-hundred different questions, and these are cached.
+Each function puts one node of an `electionlab.RaftLog` cluster into some state and gives it one
+input. The function then inspects the result, or the invariants that the engine reports as broken.
+
+Raft's rules depend only on the order of terms and indexes, so the functions replace these numbers
+with their ranks. Even a long recorded run then needs only a few hundred different examples, whose
+results are cached.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ def _adopts(term: int) -> bool:
 
 
 def adopts(own: int, term: int) -> bool:
-    """Whether a server in term ``own`` is in ``term`` after handling a message of that term."""
+    """Whether a server in term ``own`` ends up in ``term`` when a message of ``term`` arrives."""
     return _adopts(_rank(term, own))
 
 
@@ -82,17 +84,20 @@ def _grants(vote: int, last_term: int, last: int) -> bool:
 
 
 def grants_after(vote: str, candidate: str) -> bool:
-    """Whether a server that has cast ``vote`` in a term may still vote for ``candidate`` in it."""
+    """Whether a server that has voted for ``vote`` may vote for ``candidate`` in the same term."""
     return _grants(0 if vote == NOBODY else 2 if vote == candidate else 3, 2, 2)
 
 
 def grants_log(own: tuple[int, int], theirs: tuple[int, int]) -> bool:
-    """Whether a server votes for a candidate, given the (term, index) at the end of both logs."""
+    """Whether the candidate's log is up to date enough to get the voter's vote.
+
+    ``own`` and ``theirs`` are the (term, index) of the voter's and the candidate's last entry.
+    """
     return _grants(0, _rank(theirs[0], own[0]), _rank(theirs[1], own[1]))
 
 
 class Appended(NamedTuple):
-    """A follower's log after it accepts entries, and how far it may acknowledge and commit."""
+    """A follower's log after it accepts entries, and the indexes it may acknowledge and commit."""
 
     log: Log
     acknowledged: int
@@ -140,12 +145,12 @@ def _moves_commit(commit: int) -> bool:
 
 
 def moves_commit(own: int, commit: int) -> bool:
-    """Whether a follower with the commit index ``own`` adopts its leader's index ``commit``."""
+    """Whether a follower changes its commit index from ``own`` to its leader's ``commit``."""
     return _moves_commit(_rank(commit, own))
 
 
 def commits_old_entry() -> bool:
-    """Whether a leader commits an entry of an earlier term just because everybody has it."""
+    """Whether a leader commits an entry of an earlier term just because all servers have it."""
     return bool(Quorums(("1", "2"), '"majority"').commits("1", (("1", "2"), ()), (1, 1)))
 
 
@@ -176,7 +181,10 @@ def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
 
 
 def may_both_commit(same: bool) -> bool:
-    """Whether two servers may both commit at one index, given whether their entries are equal."""
+    """Whether two servers may both commit an entry at the same index.
+
+    ``same`` says whether the two entries are equal.
+    """
     return _holds("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
 
 
@@ -208,21 +216,27 @@ def begins_change(established: bool, changing: bool) -> bool:
 
 @_cached
 def answers_read(established: bool) -> bool:
-    """Whether a leader answers a read, given whether it has committed an entry of its own term."""
+    """Whether a leader answers a read request.
+
+    ``established`` says whether the leader has committed an entry of its own term.
+    """
     cluster = _leader(established, False)
     cluster.command(1, "Read")
     return bool(cluster.node(1)["extensions"]["reads"]["answered"])
 
 
 class Quorums(NamedTuple):
-    """Decides whether a set of servers can elect or commit, by running the engine's Raft."""
+    """Decides whether a set of servers is a quorum for an election or a commit.
+
+    It finds the answer by running the engine's own Raft.
+    """
 
     servers: tuple[str, ...]
     quorum: str
 
     @staticmethod
     def of(record: Record) -> Quorums:
-        """The quorums of a recorded cluster."""
+        """Creates a `Quorums` object for the servers and the quorum option of a recorded run."""
         return Quorums(tuple(record.servers), json.dumps(record.quorum))
 
     def _id(self, server: str) -> int:
@@ -233,7 +247,7 @@ class Quorums(NamedTuple):
         return {"voters": new, "old_voters": old}
 
     def _prepared(self, server: str, voters: Voters, **state: Any) -> tuple[Cluster, int, int]:
-        """Builds a cluster in which ``server`` has these voters and the given state.
+        """Builds a simulated cluster, and gives ``server`` the voters and the state passed in.
 
         Returns the cluster, the server's node number, and the number of another node.
         """
@@ -249,7 +263,7 @@ class Quorums(NamedTuple):
 
     @_cached
     def runs(self, server: str, voters: Voters) -> bool:
-        """Whether a server with these voters runs for election when it receives TimeoutNow."""
+        """Whether a server with the configuration ``voters`` runs for election on TimeoutNow."""
         cluster, node, other = self._prepared(server, voters)
         _deliver(cluster, "TimeoutNow", other, node, term=2)
         return cluster.node(node).epoch == 3
@@ -287,7 +301,7 @@ class Quorums(NamedTuple):
 
     @_cached
     def may_follow(self, before: Voters, after: Voters) -> bool:
-        """Whether one configuration may directly follow another."""
+        """Whether the voters may change from ``before`` to ``after`` in a single step."""
         old, new = self._members(before), self._members(after)
         cluster, _, _ = self._prepared(
             self.servers[0], before, log=[{"term": 1, "members": new}],

@@ -39,7 +39,10 @@ from electionlab.logs.lines import Line, duration, split
 
 @dataclasses.dataclass(slots=True, eq=False)
 class LogEvent:
-    """The event that one log line reports. Times are in seconds. Unknown values are empty or 0."""
+    """The event that one log line reports.
+
+    Times are in seconds. A field is "" or 0 if its value is unknown.
+    """
 
     kind: str
     at: float
@@ -79,7 +82,7 @@ class Rule:
         self.pattern = pattern.replace("~", re.escape(keyword))
 
     def read(self, line: Line) -> LogEvent | None:
-        """The line's event, or None if the rule does not apply."""
+        """Returns the event that a log line reports, or None if this rule does not match."""
         if not (match := re.search(self.pattern, line.message)):
             return None
         found = match.groupdict("")
@@ -124,7 +127,7 @@ class Format:
             self.rules.setdefault(rule.keyword, []).append(rule)
 
     def events(self, text: str, keyword: str = "", year: int = 1970) -> Iterator[LogEvent]:
-        """Yields the events of a line. With a ``keyword``, only the rules for it are tried."""
+        """Yields the events in a log line. If ``keyword`` is given, only its rules are tried."""
         for word in [keyword] if keyword else filter(text.__contains__, self.rules):
             if line := split(text, word, year):
                 for rule in self.rules[word]:
@@ -135,7 +138,10 @@ class Format:
                         yield event
 
     def message(self, event: LogEvent) -> str:
-        """Returns an event's log message, plus the fields or exception that its rule used."""
+        """Returns the message of an event's log line, for display.
+
+        The JSON fields that the matching rule reads are appended, and so is any Java exception.
+        """
         for rule in (r for rules in self.rules.values() for r in rules if r.kind == event.kind):
             if rule.keyword in event.text and (line := split(event.text, rule.keyword, 2000)):
                 keys = " ".join(rule.fields.values()).split() if line.fields else []

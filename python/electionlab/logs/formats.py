@@ -1,4 +1,7 @@
-"""The log lines that matter for elections, in old and new versions of each system."""
+"""Patterns for the election-related log lines of etcd, hashicorp/raft and ZooKeeper.
+
+The patterns cover both old and new versions of each system.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from electionlab.logs.events import Format, Rule
 
 
 def _systemd(units: str) -> list[Rule]:
-    """Returns rules for systemd's own lines about a service, which appear in journal logs."""
+    """Returns the rules that match systemd's log lines about a service that stops or dies."""
     exited = rf"(?:{units})[\w@.-]{{0,40}}: ~, code="
     return [
         Rule("stop", "Stopping ", rf"\[1\]: ~(?i:.{{0,30}}(?:{units}))"),

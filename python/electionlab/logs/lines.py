@@ -1,4 +1,4 @@
-"""Splits a log line into its time, its message and whatever a log collector put in front."""
+"""Splits a log line into its timestamp, its message and any prefix from a log collector."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _STAMP = re.compile(
 COLOUR = re.compile(r"\x1b\[[\d;]*m")
 _NOT_A_SOURCE = re.compile(
     r"\bstd(?:out|err) [FP]\b|\braft$|^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) "
-    r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # other time formats of journalctl
+    r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # journalctl's other timestamp formats
     r"|(?:^|:)\d+[:\t]"  # line numbers added by grep -n or cat -n
 )
 _OBJECT = re.compile(r'\{ ?"')
@@ -61,7 +61,7 @@ class Line:
 
 
 def first_time(text: str) -> float:
-    """The first time in a text, in seconds since 1970, or NaN if there is none."""
+    """Returns the first timestamp in a text as seconds since 1970, or NaN if there is none."""
     try:
         return _seconds(stamp, 2000) if (stamp := _STAMP.search(text)) else math.nan
     except ValueError:
@@ -75,10 +75,10 @@ def duration(text: str) -> float:
 
 
 def split(text: str, keyword: str, year: int) -> Line | None:
-    """Parses a line. Returns None if it is damaged, or if its message lacks the keyword.
+    """Parses a log line. Returns None if the line is damaged or its message lacks ``keyword``.
 
-    Servers quote what clients send them, so a keyword inside quotes does not count. ``year`` is for
-    syslog's times, which have none.
+    A keyword inside quotes does not count, because servers quote text that clients send them.
+    ``year`` completes syslog timestamps, which have no year.
     """
     try:
         text = COLOUR.sub("", text).rstrip()
@@ -115,13 +115,14 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     if not stamps or '"' in text[:end]:
         return None
     outer, own = stamps[0], stamps[-1]
-    # If the only timestamp is the systemd journal's, the host and program come after it instead of
-    # before it.
+    # The systemd journal puts the host and program name after its timestamp. So if the line has
+    # only that timestamp, look for the line's source after it.
     program = _PROGRAM.match(text, own.end())
     source = _source(text[: program.end() if program else own.start()])
     at = _seconds(own, year)
     line = Line(at, not own["fraction"], bool(own["zone"]), source, text[own.end() :])
-    # The log collector's timestamp may supply a missing time zone or fraction of a second.
+    # The line has a second timestamp, which a log collector added. Use it to fill in the time zone
+    # or the fraction of a second if the server's own timestamp lacks them.
     if outer is not own:
         ahead = _seconds(outer, year) - at
         zone = round(ahead / ZONE_STEP) * ZONE_STEP

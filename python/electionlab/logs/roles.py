@@ -42,10 +42,10 @@ class RoleObservation:
 def observation_of(
     event: LogEvent, before: RoleObservation, node: int, peer: int
 ) -> RoleObservation | None:
-    """Returns a member's role, leader and epoch after a log event, or None if it shows none.
+    """Returns a member's role, leader and epoch after a log event.
 
-    ``node`` is the member's number. ``peer`` is the number of the other member that the event
-    mentions, or 0.
+    Returns None if the event says nothing about them. ``node`` is the member's number. ``peer`` is
+    the number of the other member that the event mentions, or 0.
     """
     role, leader = before.role, before.leader
     if event.kind in ("follower", "candidate", "leader"):

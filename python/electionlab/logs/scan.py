@@ -1,8 +1,8 @@
-"""Finds the events in a log of any size.
+"""Finds the election-related events in a server log of any size.
 
-Two things keep this fast and small. Blocks of the file are searched for keywords, so most lines are
-never parsed. If a line keeps repeating between two changes of leader, such as a complaint about a
-dead peer, only its first and last occurrences are kept.
+To save time, whole blocks of the file are searched for keywords, so most lines are never parsed. To
+save memory, some repeated lines are dropped. For example, a server may complain about a dead peer
+thousands of times between two leader changes, and only the first and last complaints are kept.
 """
 
 from __future__ import annotations
@@ -19,24 +19,26 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: Between two turning points (a server start or a change of leader), only the first `KEPT` and the
-#: last `KEPT` lines with the same keyword are kept.
+#: The limit on repeated log lines. Of the lines with the same keyword, only the first `KEPT` and
+#: the last `KEPT` are kept. The count starts again at each server start or leader change.
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
-#: At most this many restarts or changes of role under one leader reset the count of kept lines.
-#: Without a limit, a member that restarts endlessly would fill the memory.
+#: A restart or a change of role resets the count of repeated log lines (see `KEPT`), but at most
+#: this many times under one leader. Without this limit, the log of a member that restarts endlessly
+#: would fill the memory.
 _MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
 
-#: A log line that contains a keyword, as (line number, keyword, the line, the text after it).
+#: A log line that contains a keyword, as (line number, keyword, text of the line, text that follows
+#: the line).
 _Hit = tuple[int, str, bytes, bytes]
 
 
 @dataclasses.dataclass
 class Log:
-    """A file's events, for each format that was recognised in it."""
+    """The events found in one log file, grouped by log format."""
 
     name: str
     events: dict[Format, list[LogEvent]] = dataclasses.field(default_factory=dict)
@@ -129,7 +131,7 @@ class _Scanner:
                 yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
 
     def _is_news(self, hit: _Hit) -> bool:
-        """Whether a line names a different leader than the last line with its keyword did."""
+        """Whether this log line names a different leader than the previous line of its kind."""
         _, word, line, _ = hit
         found = self._form.news.search(line)
         if not found or self._news.get(word) == found[1]:
@@ -147,8 +149,9 @@ class _Scanner:
 
     def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
         """Parses a line, stores its events, and returns whether there were any."""
-        # Skip a line that was seen before only after ten such lines in a row, which means that part
-        # of the log was exported twice. A single repeat may come from another member.
+        # A log line that was seen before may still be a new event, because another member can write
+        # an identical line. So skip repeated lines only after ten in a row. That many repeats mean
+        # that part of the log was exported twice.
         key = hash((word, line))
         self._repeats += key in self._seen
         if key in self._seen and self._repeats > 10:

@@ -1,8 +1,8 @@
-"""Checks a complete record of a Raft run by reconstructing the servers' states event by event.
+"""Checks a complete recording of a Raft run by tracking the servers' states event by event.
 
-A server may always do less than the model. It may ignore a message, refuse a request, step down or
-commit late. A violation is reported only if it does something that the model would not do in the
-same state.
+Each recorded server is compared with the engine's own Raft. The server may always do less: it may
+ignore a message, refuse a request, step down or commit late. A violation is reported only if the
+server does something that the engine's Raft would not do in the same state.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from electionlab.conformance.rules import BrokenRuleError, at, listed, no_quorum
 
 
 class _Request(NamedTuple):
-    """The request that a server is handling, with both servers' logs.
+    """The request that a server is handling, with the sender's and the receiver's Raft log.
 
     ``senders`` is the sender's log when it sent the request. ``own`` and ``commit`` are the
     receiver's log and commit index when the request arrived.
@@ -54,17 +54,17 @@ class _Server:
     restored_commit: int = 0
     shown_voters: Voters | None = None
     term_line: int = 0
-    # For each term, the line of the record at which this server voted.
+    # For each term, the input line at which this server voted.
     votes: dict[int, int] = dataclasses.field(default_factory=dict)
-    # The state that each disk write saves, keyed by the write's line in the record.
+    # The state that each disk write saves, keyed by the input line of the write.
     writes: dict[int, Disk] = dataclasses.field(default_factory=dict)
     request: _Request | None = None
     granted: set[str] = dataclasses.field(default_factory=set)
-    # Positive replies that were sent to this server but have not arrived.
+    # The granted votes and successful append replies that are in flight to this server.
     in_flight: set[Message] = dataclasses.field(default_factory=set)
-    #: The next four fields describe the server as leader. `led` is the term that it led, and
-    #: `first_own` is the index of its first entry in that term. `change` is the index of its latest
-    #: membership change, and `matched` is the highest index that each server has acknowledged.
+    #: The next four fields apply to a leader. `led` is the term that it leads. `first_own` is the
+    #: index of its first log entry in that term. `change` is the index of its latest membership
+    #: change. `matched` holds the highest index that each server has acknowledged.
     led: int | None = None
     first_own: int = 0
     change: int = 0
@@ -83,7 +83,7 @@ class _Server:
 
 
 class Replay:
-    """Checks the events of a complete record against Raft's rules, in the order they happened.
+    """Checks the events of a complete recording against Raft's rules, in their order.
 
     Args:
         record: The record that the events come from.
@@ -100,8 +100,8 @@ class Replay:
         self._servers: dict[str, _Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
-        #: One entry for each time that the committed log grew: (the committing server's term, the
-        #: committed log, the event).
+        #: The history of commits. An item is added whenever the cluster's committed log grows. Each
+        #: item is (the committing server's term, the committed log, the event).
         self._commits: list[tuple[int, Log, RaftEvent]] = []
         self._highest_term = record.first_term
         for name, disk in record.disks.items():
@@ -145,7 +145,10 @@ class Replay:
             self._other(s, e)
 
     def _voters(self, s: _Server, back: int = 1) -> Voters | None:
-        """Returns the server's voters, or its previous ones if ``back=2``, or None if unknown."""
+        """Returns the voters in the server's configuration, or None if they are unknown.
+
+        With ``back=2``, it returns the voters of the previous configuration.
+        """
         if self._record.voters is None:
             return s.shown_voters
         return s.log.changes[-back][1] if len(s.log.changes) >= back else self._record.voters
@@ -273,7 +276,7 @@ class Replay:
         return BrokenRuleError(rule, description, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
-        """If the server is handling a message from its leader, applies that message to its log."""
+        """Applies the leader's message that the server is handling, if any, to the server's log."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
@@ -293,8 +296,9 @@ class Replay:
             raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
         if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
-            # The terms of these entries are unknown, so they may have conflicted with the leader's.
-            # The recorded length fits that case, so adopt the leader's log.
+            # The terms of these log entries are unknown, so the follower's entries may have
+            # conflicted with the leader's. The recorded log length matches what a conflict would
+            # leave, so assume a conflict and adopt the leader's log.
             log = leaders.prefix(end)
         if log != s.log:
             s.log = log
@@ -372,8 +376,8 @@ class Replay:
             raise rules.false_message(m, claim)
         if m.ok and m.receiver in self._servers:
             self._servers[m.receiver].in_flight.add(m)
-        # If the server sends the same message several times, keep only the first copy, because an
-        # arrival proves only that the earliest copy has left.
+        # If the server sends the same message several times, track only the first copy. An arrival
+        # proves only that one copy was sent, and that may have been the first.
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
@@ -394,8 +398,9 @@ class Replay:
             raise BrokenRuleError("newer_term_adopted", description, asked.line)
         if m.ok and m.kind == "VoteReply":
             self._grant(s, e, m.receiver)
-        # Check an acknowledgement only if it goes beyond the commit index. Committed entries match
-        # those of every later leader, so etcd acknowledges them without comparing.
+        # Check an acknowledgement only if it goes beyond the follower's commit index. Every later
+        # leader has the committed entries, so etcd acknowledges those entries without comparing
+        # them.
         elif (
             m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
         ):
@@ -420,8 +425,9 @@ class Replay:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
             s.restored_commit = max(s.restored_commit, s.commit)
         elif e.last is not None:
-            # An application may install a snapshot without telling the Raft library. So if no
-            # earlier log has this length, assume entries of unknown terms.
+            # An application may install a snapshot without telling the Raft library. So if the
+            # server never had a log of the restored length, assume a log whose entries have unknown
+            # terms.
             log = s.storage.find_log(e.last) or Log().extended(e.last, None)
         if term is not None:
             s.storage.restore_vote(term, vote, e.line)

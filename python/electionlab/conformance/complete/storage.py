@@ -1,8 +1,9 @@
 """Tracks which states a server may find on its disk after a crash.
 
-A record shows when a server's state changes, but not when the change is stored. A restart may
-therefore restore any earlier state, back to the last one that was certainly stored. A state was
-certainly stored if a message that had to wait for it has arrived.
+A recorded run shows when a server's state changes, but not when the change reaches the disk. A
+restart may therefore restore any state from the last certainly stored one onwards. Some messages
+are sent only after the sender's state is on disk, so the arrival of such a message proves that the
+state was stored.
 """
 
 from __future__ import annotations
@@ -41,7 +42,10 @@ class Storage:
         self._queued: list[Queued] = []
 
     def queue(self, line: int, durable: bool) -> Queued:
-        """Records that the server queues an outgoing message in its current state."""
+        """Records that the server queues an outgoing message.
+
+        If ``durable`` is true, the message is sent only once the server's current state is on disk.
+        """
         queued = Queued(line, self.states[-1].log)
         if durable:
             queued.needs = len(self.states) - 1
@@ -55,7 +59,7 @@ class Storage:
             self._proof = f" before its message of line {queued.line} arrived at line {line}"
 
     def could_repeat(self, reply: Message, line: int) -> bool:
-        """Whether the server could have sent this reply again at any time after ``line``."""
+        """Whether the server could have sent this reply again after the input line ``line``."""
         grants = reply.kind == "VoteReply" and reply.ok
         last = (reply.at or 0) if reply.acknowledges else 0
         since = self.states[bisect.bisect(self.states, line, key=lambda state: state.line) :]
@@ -76,7 +80,10 @@ class Storage:
         return logs[0].prefix(shared).extended(last, None)
 
     def restore_log(self, log: Log, line: int) -> None:
-        """Checks that a restart kept every stored entry, except those that a leader replaced."""
+        """Checks that the log after a restart still has every entry that was on disk.
+
+        An entry may be missing only if a leader had replaced it.
+        """
         kept, later = self.states[-1].log.last, self.states[-1].log
         losses = {}
         for place in range(len(self.states) - 1, self._stored - 1, -1):
@@ -88,7 +95,7 @@ class Storage:
         self._undo(losses)
 
     def restore_vote(self, term: int, vote: str, line: int) -> None:
-        """Checks that a restored term and vote are no older than the stored ones."""
+        """Checks that the term and vote after a restart are no older than those on disk."""
         losses = {}
         for place in range(self._stored, len(self.states)):
             state = self.states[place]

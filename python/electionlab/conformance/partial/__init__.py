@@ -1,1 +1,1 @@
-"""Checks a Raft run whose record lacks events, by searching for a valid run that fits it."""
+"""Checks a recorded Raft run with missing events, by searching for a valid run that fits it."""

@@ -1,6 +1,7 @@
-"""Collects the certain facts in an incomplete record, and checks each server's own lines.
+"""Collects what an incomplete recording of a Raft run proves, and checks each server's events.
 
-Only the order of each server's own lines counts, so the servers' clocks may differ by any amount.
+Timestamps are not used. Only the order of each server's own events matters, so the servers' clocks
+may differ by any amount.
 """
 
 from __future__ import annotations
@@ -27,13 +28,16 @@ from electionlab.conformance.rules import BrokenRuleError, at
 
 @dataclasses.dataclass(slots=True)
 class _Memory:
-    """The state that a server must not forget. Most fields are pairs of a value and its line."""
+    """The state that a Raft server must not forget.
+
+    Most fields are pairs of a value and the input line that shows the value.
+    """
 
     term: tuple[int, int] = (0, 0)
     vote: tuple[str, int] = (NOBODY, 0)
     role: tuple[str, int] | None = None
-    # The number of entries that the server must keep in this term, because it had them as leader or
-    # acknowledged them, and the line that shows this.
+    # The number of log entries that the server must keep in this term, and the input line that
+    # proves it. A server must keep the entries that it has acknowledged or has held as leader.
     kept: tuple[int, int] = (0, 0)
     commit: int = 0
 
@@ -50,7 +54,7 @@ def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
 
 
 class Setting(NamedTuple):
-    """Facts about a cluster that are collected in a first pass over the whole record.
+    """Facts about a cluster that are collected in a first pass over all recorded events.
 
     They are needed in advance, because a later line can explain an earlier one.
 
@@ -82,20 +86,22 @@ class Setting(NamedTuple):
             started.add(e.server)
         voters = record.voters if record.fixed else None
         every_vote = record.format == "text" and missing == "nothing"
-        # Assume that the servers in the log are the only voters. This cannot cause a false
-        # violation, because further servers would only make the quorum larger.
+        # Assume that the servers in the text log are the only voters. This assumption cannot cause
+        # a false violation, because further servers would only make the quorum larger.
         if every_vote and not voters:
             voters = tuple(sorted(started)), ()
         return Setting(record, missing, restarts, supporters, every_vote, voters)
 
 
 class Facts:
-    """The votes, leaders and acknowledgements that the events prove, even if others are missing.
+    """The votes, leaders and acknowledgements that an incomplete recording of a run proves.
 
     Attributes:
-        final: The votes that no crash can have undone: the candidate and line, by term and voter.
-        leaders: The leader and the line that first shows it, by term.
-        acknowledged: The highest acknowledgement that arrived and its line, by sender and term.
+        final: The votes that no crash can have undone, as ``final[term][voter] = (candidate, input
+            line)``.
+        leaders: For each term, its leader and the first input line that shows this leader.
+        acknowledged: For each (sender, term), the highest acknowledged index that arrived, and the
+            input line of the arrival.
         sent: The line that sends each numbered message.
 
     Raises:
@@ -126,26 +132,28 @@ class Facts:
                 raise
 
     def candidates_log(self, term: int, server: str) -> Entry | None:
-        """Returns a server's last log entry as candidate in a term, or None if it is unknown."""
+        """Returns the last log entry that a server had as candidate in ``term``, if it is known."""
         ends, timeline = self._log_ends.get((term, server)), self.timelines[server]
         if not ends or len(ends) > 1 or term in timeline.repeated:
             return None
         if self._hidden_restarts and (term, server) not in self._asked:
-            # No vote request is known to have arrived, so the server may have crashed and run again
-            # in this term with a different log.
+            # None of this candidate's vote requests is known to have arrived. The server may
+            # therefore have crashed and become a candidate again in the same term, with a different
+            # log.
             return None
         inherited = timeline.campaigns[term].inherited
         return None if inherited and inherited[0] != ends[0].at else ends[0]
 
     def _forget(self, e: RaftEvent) -> None:
-        """Resets a server's known state to what it had stored, if it may have just restarted."""
+        """Rolls a server's known state back to its disk state if it may have just restarted."""
         memory, stored = self._memory[e.server], self._stored[e.server]
         if e.kind in ("crash", "restart"):
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
         elif self._hidden_restarts and memory.term != stored.term:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
-        # Assume that an unrecorded restart happened, unless the server is candidate or leader in
-        # its stored term. A restart would have made it a follower.
+        # A restart may be missing from the recording, so assume that one happened here. The
+        # exception is a server that is candidate or leader in its stored term, because a restart
+        # would have made it a follower.
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
@@ -174,15 +182,15 @@ class Facts:
         self.timelines[e.server].add(e, own, stores)
 
     def _shows_disk(self, e: RaftEvent) -> bool:
-        """Whether the term and vote in this event were certainly stored."""
+        """Whether the server has certainly written this event's term and vote to disk."""
         m = e.message
         if m is None or not e.durable:
             return e.kind == "stored"
         if e.kind == "receive":
             return m.sender == e.server and m.term == e.term
-        # A message that arrived proves that its sender's state was stored, but only if messages are
-        # numbered. Otherwise the arrival could be an identical message that was sent after a
-        # restart.
+        # The arrival of this message proves that its sender's state was on disk. This holds only if
+        # messages have unique numbers, because otherwise an identical message, sent after a
+        # restart, may have arrived instead.
         return m.number is not None and m in self._arrived
 
     def _message(self, e: RaftEvent, m: Message) -> None:
@@ -226,8 +234,8 @@ class Facts:
             if not spec.grants_after(first, to):
                 raise rules.second_vote(term, to, first, line).by(voter)
         if to != voter and self.setting.last_restart.get(to) == 0:
-            # A candidate that never restarted keeps its vote for itself, so record that vote as
-            # final too.
+            # A vote for `to` shows that `to` was a candidate and voted for itself. It never
+            # restarted, so it cannot have lost its own vote. Record that vote as final too.
             self.final[term].setdefault(to, (to, e.line))
 
     def _leads(self, e: RaftEvent, server: str, term: int) -> None:

@@ -1,9 +1,9 @@
-"""Reconstructs the leaders' logs so that they fit everything that a record says about entries.
+"""Reconstructs the leaders' logs so that they fit every entry that a recorded run mentions.
 
-A leader's log is a prefix of an earlier leader's log, followed by entries of its own term. The logs
-therefore form a tree of terms. A fact either shows that a leader inherited at least some entries,
-or that it inherited at most some number of them. No history exists if these two bounds contradict
-each other.
+A leader's log begins with entries that it inherited from an earlier leader's log, and continues
+with entries of its own term. The logs therefore form a tree of terms. Each recorded fact gives a
+lower or an upper bound on the number of entries that a leader inherited. If a lower bound exceeds
+an upper bound, the recorded run is invalid.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _EMPTY = Entry(0, 0, 0)
 
 
 class History:
-    """The logs of all leaders, as far as the facts determine them.
+    """The Raft logs of all leaders, as far as the recorded events determine them.
 
     Attributes:
         committed: For each term, the highest index that is known to be committed by its end.
@@ -30,12 +30,15 @@ class History:
 
     def __init__(self, facts: Facts, budget: StepLimit) -> None:
         self._facts, self._budget = facts, budget
-        #: For each term, the newest entry of an earlier term that its leader is known to have.
+        #: For each term, the newest entry that the term's leader is known to have inherited from an
+        #: earlier term.
         self._parent: dict[int, Entry] = {}
-        #: For each term, its leader's last entry at the election, if that is known exactly.
+        #: For each term, the last entry in the leader's log when it was elected. A term is absent
+        #: if that entry is not known exactly.
         self._base: dict[int, Entry] = {}
-        #: For each term, the most (`_most`) and the fewest (`_fewest`) entries that its leader can
-        #: have inherited from earlier terms. Each bound comes with the line that shows it.
+        #: For each term, `_most` holds an upper bound and `_fewest` a lower bound on the number of
+        #: entries that the leader inherited from earlier terms. Each value is (bound, input line
+        #: that proves the bound).
         self._most: dict[int, tuple[int, int]] = {}
         self._fewest: dict[int, tuple[int, int]] = {}
         self._commits: dict[int, tuple[int, int]] = collections.defaultdict(lambda: (0, 0))
@@ -51,7 +54,7 @@ class History:
             self._propagate_commits()
 
     def is_own(self, term: int, index: int) -> bool:
-        """Whether the term's leader certainly appended this entry instead of inheriting it."""
+        """Whether the leader of ``term`` certainly created the entry at ``index`` itself."""
         return term in self._most and index > self._most[term][0]
 
     def newest(self, term: int, index: int, line: int = 0) -> Entry:
@@ -64,7 +67,10 @@ class History:
         return Entry(term, index, line)
 
     def committed_term(self, term: int, index: int) -> int:
-        """Returns a lower bound on the term of entry ``index``, if it is committed by ``term``."""
+        """Returns a lower bound on the term of the entry at ``index``.
+
+        The entry must have been committed in ``term`` or earlier.
+        """
         entry = self._newest_committed.get(term, _EMPTY)
         return self.newest(entry.term, min(index, entry.at)).term
 
@@ -116,7 +122,10 @@ class History:
             self.committed[term], self._newest_committed[term] = commit[0], entry
 
     def _has(self, term: int, entry: Entry) -> None:
-        """Records that a term's leader has an entry, and so do the earlier leaders it came from."""
+        """Records that the leader of ``term`` has ``entry`` in its log.
+
+        The same is recorded for the earlier leaders through which it inherited the entry.
+        """
         if entry.at == 0:
             return
         self._at_most(entry.term, entry.at - 1, entry.line)

@@ -1,9 +1,11 @@
 """Puts the servers' events into one order, and supplies the missing votes and acknowledgements.
 
-An event can be placed once its causes can have happened. For example, a leader's first event waits
-until a quorum of servers have each reached a point between their recorded events at which they can
-vote for it. Placing an event never makes a cause impossible, so there is no need to backtrack. If
-every server has to wait, then no order and no choice of quorums explains the record.
+An event is added to the order as soon as all its causes are possible. For example, a leader's first
+event needs a quorum of votes. So it waits until enough servers have advanced to a position in their
+own events where they could have voted for it.
+
+Adding an event never makes a cause impossible, so there is no need to backtrack. If every server
+has to wait, then no order and no choice of quorums explains the recorded events.
 """
 
 from __future__ import annotations
@@ -21,10 +23,10 @@ from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no
 
 
 class _Gap(NamedTuple):
-    """The place in a server's recorded lines where an unrecorded action, such as a vote, fits.
+    """The position in a server's recorded events where it can take an unrecorded action.
 
-    The action can happen after ``line``. If ``possible`` is False, that line rules the action out
-    instead.
+    An example of such an action is a vote. If ``possible`` is True, the action can happen after the
+    input line ``line``. If ``possible`` is False, that line rules the action out.
     """
 
     line: int
@@ -43,7 +45,8 @@ class Schedule:
     """Searches for an order of all servers' events in which every cause precedes its effect.
 
     Attributes:
-        elections: For each term whose election needs unrecorded votes, a sentence that names them.
+        elections: For each term whose election needs unrecorded votes, a text that names the
+            voters.
     """
 
     def __init__(self, facts: Facts, history: History, budget: StepLimit) -> None:
@@ -51,9 +54,9 @@ class Schedule:
         self._record, self._timelines = facts.record, facts.timelines
         self._quorums = spec.Quorums.of(facts.record)
         self._fixed = facts.record.voters if facts.record.fixed else None
-        # For each server, the line of its last event that has been put in order.
+        # For each server, the input line of its latest event that has been added to the order.
         self._placed = dict.fromkeys(facts.record.servers, 0)
-        # The line of the event that is being put in order.
+        # The input line of the event that is currently being added to the order.
         self._line = 0
         self._happened: set[_Cause] = set()
         self._held = self._held_entries()
@@ -66,8 +69,9 @@ class Schedule:
             before = dict(self._placed)
             waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
             if waits and before == self._placed:
-                # No server can proceed. Report the violation that is blocked by the latest line,
-                # because the other servers are stuck as a result of it.
+                # No server can proceed, and each one has a violation to report. Choose the
+                # violation whose blocking line comes last in the input, because that violation is
+                # the reason why the other servers are stuck.
                 raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
             runs = {server: runs[server] for server in waits}
             self._budget.spend(len(runs))
@@ -138,10 +142,11 @@ class Schedule:
     def _gather(
         self, gaps: Mapping[str, _Gap], enough: Callable[[frozenset[str]], object]
     ) -> Iterator[tuple[frozenset[str], int]]:
-        """Waits until enough servers are at a point where an unrecorded action is possible.
+        """Waits until enough servers can take an unrecorded action, such as a vote.
 
-        ``gaps`` gives that point for each server. While it waits, this generator yields the servers
-        that are ready, and the latest line that blocks any other server.
+        ``gaps`` says where in each server's events the action is possible. While it waits, this
+        generator yields the set of servers that are ready, and the latest input line that blocks
+        one of the remaining servers.
         """
         while not enough(ready := self._ready(gaps)):
             yield ready, max((gap.line for s, gap in gaps.items() if s not in ready), default=0)
@@ -151,7 +156,7 @@ class Schedule:
         return frozenset(server for server, gap in gaps.items() if self._reached(server, gap))
 
     def _gap_in(self, server: str, term: int, line: int) -> _Gap:
-        """Returns the earliest point, not before ``line``, at which a server can be in ``term``."""
+        """Returns the first position from ``line`` on at which a server can be in ``term``."""
         timeline = self._timelines[server]
         line = max(line, timeline.terms.last_below(term))
         return _Gap(line, not timeline.has_left(term, line))
@@ -195,8 +200,8 @@ class Schedule:
 
     def _compared_logs(self, e: RaftEvent, m: Message) -> _Wait:
         own = e.log_end
-        # The record omits the term of the voter's last entry. Use the term of its last committed
-        # entry, which is a lower bound.
+        # The recorded event omits the term of the voter's last log entry. Use the term of the
+        # voter's last committed entry instead, because it is a lower bound.
         if own is None and e.last and e.commit:
             own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
         while refusal := self._refusal(m.sender, m.term, m.receiver, own):
@@ -215,7 +220,7 @@ class Schedule:
         return None
 
     def _entries_at_vote(self, voter: str, term: int, to: str) -> Iterator[Entry]:
-        """Yields the entries that a server certainly has when it stores its vote in a term."""
+        """Yields log entries that the voter certainly had when it voted in ``term``."""
         held = self._held[voter]
         count = bisect.bisect(held, (term,))
         if count and held[count - 1][1].at:
@@ -224,15 +229,18 @@ class Schedule:
             # too. A leader without the entry could have overwritten it.
             if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
                 yield entry
-        # Also count an entry of an earlier term that the voter shows later in this term. Either the
-        # voter had it when it voted, or the winner sent it, in which case it is no newer than the
-        # winner's log.
+        # Also count an entry of an earlier term if the voter is seen with it later in this term.
+        # This is safe in both possible cases. Either the voter already had the entry when it voted,
+        # or the winner sent it, and then the entry is no newer than the winner's log.
         later = self._timelines[voter].holds.get(term)
         if later and later.term < term and self._leader(term) == to:
             yield later
 
     def _held_entries(self) -> dict[str, list[tuple[int, Entry]]]:
-        """Returns the entries known to be on each server's disk, sorted by the server's term."""
+        """Returns, for each server, the log entries that are known to be on its disk.
+
+        Each item is (a term in which the server had the entry, the entry). The lists are sorted.
+        """
         held = collections.defaultdict(list)
         for (server, term), (index, line) in self._facts.acknowledged.items():
             held[server].append((term, self._history.newest(term, index, line)))
@@ -245,8 +253,8 @@ class Schedule:
         leader, record = self._leader(term), self._record
         if leader and not (leader == record.leader and term == record.first_term):
             yield from self._won(term, leader)
-        # The record shows entries of this term but not its leader, so wait until any one server can
-        # have won the term.
+        # The recorded events mention log entries of this term, but not its leader. So wait until at
+        # least one server could have won the term.
         elif self._fixed and term > record.first_term:
             attempts = [self._won(term, server) for server in self._fixed[0]]
             while all(next(attempt, None) for attempt in attempts):
@@ -299,8 +307,9 @@ class Schedule:
 
     def _acknowledged(self, m: Message) -> _Wait:
         timeline, index = self._timelines[m.sender], m.at or 0
-        # The sender must keep acknowledged entries for the rest of this term. After that it must
-        # keep only the committed ones, because a later leader may replace the others.
+        # The sender must keep the entries that it acknowledged for the rest of this term. In later
+        # terms it must keep only the committed entries, because a new leader may replace
+        # uncommitted ones.
         kept = min(index, self._history.committed.get(m.term, 0))
         line = max(timeline.lasts_in[m.term].last_below(index), timeline.lasts.last_below(kept))
         gap = self._gap_in(m.sender, m.term, line)
@@ -323,7 +332,7 @@ class Schedule:
         yield from self._replicated(term, index, None)
 
     def _replicated(self, term: int, index: int, shown: Voters | None) -> _Wait:
-        """Waits until a quorum can have stored an entry permanently by the end of ``term``."""
+        """Waits until a quorum could have stored the entry at ``index`` by the end of ``term``."""
         voters, leader, gaps = shown or self._fixed, self._leader(term), {}
         if voters is None:
             return

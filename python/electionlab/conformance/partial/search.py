@@ -1,8 +1,9 @@
-"""Searches for a valid Raft run that fits a record with missing events.
+"""Searches for a valid Raft run that fits a recording with missing events.
 
-`facts` reads each server's own lines, `history` builds the leaders' logs, and `schedule` supplies
-the missing votes and acknowledgements and orders everything. Each step demands only what is true of
-every allowed run, so a record that fails one of them has no explanation.
+The search has three stages. The module `facts` checks each server's own events, `history` builds
+the leaders' logs, and `schedule` adds the missing votes and acknowledgements and orders all events.
+Each stage requires only what holds in every valid run. So if a stage fails, no valid run fits the
+recording.
 """
 
 from __future__ import annotations
@@ -17,21 +18,22 @@ from electionlab.conformance.partial.schedule import Schedule
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
-#: To narrow down a contradiction, first search only this many events before and after the event
-#: that revealed it. That is usually enough.
+#: To locate a contradiction, the search first tries only this many events before and after the
+#: event that revealed the contradiction. This range is usually large enough.
 _NEAR = 3000
 
 
 def explain(
     record: Record, events: Sequence[RaftEvent], missing: str, budget: StepLimit
 ) -> list[str]:
-    """Searches for a valid run that fits one cluster's events.
+    """Searches for a valid Raft run that fits one cluster's recorded events.
 
-    Returns a sentence for each election that needs votes that the record does not show.
+    Some elections are possible only with votes that were not recorded. Returns a description of
+    each such election.
 
     Raises:
-        BrokenRuleError: There is no explanation. Its line ends the shortest part of the record
-            that was found to have none.
+        BrokenRuleError: No valid run fits. The error's line is the end of the shortest slice of
+            events for which the search failed.
         OutOfStepsError: The budget ran out first.
     """
     search = _Search(Setting.of(record, events, missing), events, budget)
@@ -43,14 +45,15 @@ def explain(
 
 
 class _Search:
-    """Searches slices of a record, to find the first event that no valid Raft run explains.
+    """Finds the first recorded event that no valid Raft run can explain.
 
-    Any slice of a record is itself a record with gaps, so it can be searched on its own.
+    It searches slices of the event list. Each slice can be searched on its own, because a slice is
+    just another recording with missing events.
     """
 
     def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
-        # The end of the shortest slice of events for which the search has failed so far.
+        # The end index of the shortest slice of events found so far that no valid run explains.
         self._end = len(events)
         self._broken: BrokenRuleError
         self.elections: list[str] = []
@@ -68,7 +71,7 @@ class _Search:
         return False
 
     def narrow(self) -> None:
-        """Bisects for the shortest prefix of the record that no valid run explains."""
+        """Uses bisection to find the shortest prefix of the events that no valid run explains."""
         while True:
             place = bisect.bisect(self._events, self._broken.line, key=lambda e: e.line)
             start = max(0, place - _NEAR)

@@ -1,7 +1,8 @@
-"""One server's recorded events, indexed to say where an unrecorded action fits between them.
+"""Indexes one server's recorded events, to find where an unrecorded vote or reply can fit.
 
-A vote or an acknowledgement that has left a server is on its disk, so no crash can undo it. The
-action therefore comes after the last line that shows the server without it.
+A server stores a vote or an acknowledgement on disk before it sends the message, so no crash can
+undo it. The message must therefore have been sent after the last recorded event in which the server
+lacks that vote or those entries.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from electionlab.conformance.record import Entry, RaftEvent, Voters
 
 
 class Series:
-    """The values that a number, such as a server's term, takes over the lines of a record."""
+    """The history of one number, such as a server's term, indexed by input line."""
 
     __slots__ = ("_lines", "values")
 
@@ -25,7 +26,7 @@ class Series:
         self._lines: list[int] = []
 
     def add(self, value: int | None, line: int) -> None:
-        """Records the value that a line shows. None is ignored."""
+        """Records that the number had ``value`` at an input line. A value of None is ignored."""
         if value is not None:
             kept = bisect.bisect_left(self.values, value)
             self.values[kept:], self._lines[kept:] = [value], [line]
@@ -35,7 +36,7 @@ class Series:
         return value - self.values[-1] if self.values and value is not None else 0
 
     def last_below(self, value: int) -> int:
-        """Returns the last line at which the number was below ``value``, or 0 if there is none."""
+        """Returns the last input line at which the number was below ``value``, or 0 if none."""
         count = bisect.bisect_left(self.values, value)
         return self._lines[count - 1] if count else 0
 
@@ -79,23 +80,23 @@ class Campaign:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
-        # The voters are the same before and after, but they could have changed and changed back in
-        # between. That needs a new entry, so trust them only if the commit covers no entry appended
-        # since the previous event.
+        # The voters are the same in this event and the previous one, but they could have changed
+        # and changed back in between. Such a change would need a new log entry. So return the
+        # voters only if the commit includes no entry that was appended since the previous event.
         return e.voters if commit <= (before.last or 0) else None
 
 
 class ServerTimeline:
-    """One server's recorded terms, votes, log lengths and campaigns, indexed by line.
+    """One server's recorded terms, votes, log lengths and elections, indexed by input line.
 
     Args:
         last_restart: The line after which the server cannot have restarted.
         hidden_restarts: Whether restarts may be missing from the record.
 
     Attributes:
-        lasts_in: The length of its log during each term.
+        lasts_in: For each term, the lengths that the server's log had during that term.
         votes: For each term, the last line that shows each vote, including `NOBODY`.
-        holds: For each term, the last entry that it shows and that no crash can have lost.
+        holds: For each term, the server's last log entry that is certainly on disk.
         repeated: The terms in which it may have run for election twice, with a crash in between.
             They are left out of ``campaigns``, because their lines may describe either attempt.
     """
@@ -109,22 +110,25 @@ class ServerTimeline:
         self.holds: dict[int, Entry] = {}
         self.campaigns: dict[int, Campaign] = collections.defaultdict(Campaign)
         self.repeated: set[int] = set()
-        # The terms that the server is known to have stored, each with the first line from which no
-        # crash can undo it.
+        # The terms that the server is known to have written to disk. Each item is (term, the first
+        # input line at which the term was certainly on disk).
         self._durable_terms = [(0, 0)]
-        # The terms in which the server has run for election since its last restart. A crash may
-        # still undo them.
+        # The terms in which the server has run for election since its last restart. They may not be
+        # on disk yet, so a crash may still erase them.
         self._unstored: list[int] = []
         self._commits: dict[int, int] = {}  # the server's latest commit index in each term
         self._leading: int | None = None
 
     def has_left(self, term: int, line: int) -> bool:
-        """Whether the server is permanently beyond ``term`` at ``line``, even if it crashes."""
+        """Whether the server has a term above ``term`` on disk by the input line ``line``."""
         later = bisect.bisect(self._durable_terms, (term + 1, 0))
         return later < len(self._durable_terms) and self._durable_terms[later][1] <= line
 
     def add(self, e: RaftEvent, vote: str | None, stored: bool) -> None:
-        """Records the server's next event and its vote. ``stored`` says if its state is on disk."""
+        """Adds the server's next event and the vote that the event shows.
+
+        ``stored`` says whether the server's state in this event is certainly on disk.
+        """
         self.events.append(e)
         falls = self.terms.change(e.term) < 0
         if e.kind in ("crash", "restart") or falls:
@@ -159,8 +163,9 @@ class ServerTimeline:
         campaign, commit, m = self.campaigns[term], e.commit, e.message
         sends = m and (e.kind, m.kind) == ("send", "AppendEntries")
         if commit is None and sends and m and m.commit is not None:
-            # An electionlab trace lists a commit before messages that were queued earlier in the
-            # same step. Such a message carries an old commit index, so take the higher of the two.
+            # An electionlab trace may list a commit first and then a message that was queued before
+            # that commit. Such a message carries an outdated commit index, so use the server's
+            # latest recorded commit index if that is higher.
             commit = max(m.commit, self._commits.get(term, 0))
         again = campaign.led and (e.role == "candidate" or self._leading != term)
         if again or campaign.lasts.change(last) < 0 or campaign.commits.change(commit) < 0:

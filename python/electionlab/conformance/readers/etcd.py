@@ -29,17 +29,18 @@ _KINDS = {
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
 _EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
-#: The etcd trace events in which a log may be longer than in the server's previous event, without
-#: any line being missing.
+#: The etcd trace events in which a server's Raft log may have grown since its previous event.
+#: Growth in any other event means that trace lines are missing.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
-#: Maps each etcd trace event that a reply triggers to the kind of that reply, followed by the
-#: events that may directly precede it in a complete trace.
+#: The keys are the etcd trace events that are caused by a reply. Each value starts with the kind of
+#: that reply. The rest of the value lists the events that may directly precede the key in a
+#: complete trace.
 _CAUSES = {
     "BecomeLeader": ("VoteReply", "ReceiveRequestVoteResponse"),
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
-#: One wrong line can produce up to this many signs of missing lines. Only if there are more signs
-#: does the reader assume that restarts may be missing too.
+#: The reader assumes that restarts may be missing from a trace only if it finds more than this many
+#: signs of missing lines. A single wrong line can already produce this many signs.
 _FEW_GAPS = 2
 
 
@@ -58,8 +59,8 @@ def read(lines: Iterable[bytes]) -> Record:
         try:
             row = json.loads(text[start:].decode(errors="replace"))
         except (ValueError, RecursionError):
-            # A line without a newline is the last one, cut short when the process died, so it does
-            # not count as damage.
+            # A line without a newline is the last line of the file, and was cut short when the
+            # process died. Only a complete line that fails to parse counts as damaged.
             if text.endswith(b"\n"):
                 reader.gaps.append((line, "is damaged"))
             continue
@@ -92,9 +93,10 @@ def read(lines: Iterable[bytes]) -> Record:
 
 
 def _second_cluster(events: list[RaftEvent]) -> int:
-    """Returns the line at which a second cluster seems to begin, or 0.
+    """Returns the line number at which a second cluster's trace seems to begin, or 0.
 
-    The signs are that unrelated voters appear, or that all servers start from scratch.
+    A second cluster is assumed if an entirely different set of voters appears, or if all servers
+    restart in term 0.
     """
     members: set[str] = set()
     active: set[str] = set()
@@ -128,12 +130,14 @@ class _Reader:
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, RaftEvent] = {}
-        # For each server, the request that it is handling and whether it must answer that request.
+        # The keys are the servers that have received a request and not yet replied. Each value is
+        # the request, and whether Raft requires a reply to it.
         self._unanswered: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
         self._sent: set[Message] = set()
         self._requests: set[tuple[bool, str, str, int]] = set()
-        #: The positive replies that have not arrived, by kind, receiver and term.
+        #: The granted votes and successful append replies that were sent but have not arrived. The
+        #: key is (kind, receiver, term).
         self._in_flight: dict[tuple[Any, ...], set[Message]] = collections.defaultdict(set)
         self._last_name: dict[str, str] = {}
 
@@ -199,8 +203,8 @@ class _Reader:
         elif kind == "AppendReply":
             m, needed = Message(*head, ok, index), (ok, index)
         elif kind == "Heartbeat":
-            # A heartbeat implies that the follower's log matches the leader's up to the commit
-            # index, so use that index as the message's position.
+            # A heartbeat implies that the follower's log matches the leader's log up to the commit
+            # index, so use the commit index as the message's log index `at`.
             m, needed = Message(*head, at=commit, commit=commit), (commit,)
         elif kind == "InstallSnapshot":
             m, needed = Message(*head, entries=entries or 0, commit=entries), (entries,)
@@ -209,14 +213,15 @@ class _Reader:
         elif kind == "VoteReply":
             m, needed = Message(*head, ok), (ok,)
             if sends and ok and other != e.server:
-                # etcd queues the reply before it sets its vote, so the vote in this line is out of
-                # date.
+                # etcd queues the reply before it records its vote, so the vote in this trace line
+                # is out of date. Ignore it.
                 e.vote = None
         else:
             m = Message(*head)
         e.kind, e.message = "send" if sends else "receive", m
-        # Only replies are certain to wait for the sender's disk write. An application may send
-        # requests, and a leader's messages to others, before the write ends.
+        # `durable` means that the message is sent only after the sender's disk write. That is
+        # certain only for vote replies and append replies. A leader is an exception, because it may
+        # send any message to another server before its write ends.
         e.durable = kind in ("VoteReply", "AppendReply") and (
             e.role != "leader" or other == e.server
         )
@@ -225,7 +230,7 @@ class _Reader:
         return self._pair(e, m)
 
     def _pair(self, e: RaftEvent, m: Message) -> None:
-        """Matches each receipt with its send and each reply with its request.
+        """Matches a received message with its send event, and a reply with its request.
 
         A message without its counterpart is recorded as a sign that lines are missing.
         """
@@ -249,7 +254,10 @@ class _Reader:
             (replies.add if e.kind == "send" else replies.discard)(m)
 
     def _answers(self, reply: Message, request: Message) -> bool:
-        """Whether the reply answers this request, and not another request whose line is missing."""
+        """Whether ``reply`` can be the answer to ``request``.
+
+        If it cannot, it answers another request whose arrival is missing from the trace.
+        """
         votes = reply.kind == "VoteReply"
         if reply.receiver != request.sender or votes != (request.kind == "VoteRequest"):
             return False
@@ -258,7 +266,7 @@ class _Reader:
         return (votes, request.sender, request.receiver, reply.term) not in self._requests
 
     def _follow(self, e: RaftEvent, name: str, role: str | None) -> None:
-        """Detects restarts, and treats unexplained state changes as signs of missing lines."""
+        """Detects restarts and missing lines by comparing a server's consecutive events."""
         before, starting = self._previous.get(e.server), e.server in self._starting
         self._previous[e.server] = e
         loads = name == "ApplyConfChange" and e.term == 0 and (before is None or before.term != 0)

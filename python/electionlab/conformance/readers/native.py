@@ -1,6 +1,7 @@
-"""Reads the rows of an electionlab trace file, without replaying the run.
+"""Reads the Raft events from an electionlab trace file, without simulating the run again.
 
-Rows and fields may be missing, so the checksum is ignored. The header supplies the initial state.
+The file's checksum is ignored, because this reader accepts files with missing rows or fields. The
+file's header supplies the initial state.
 """
 
 from __future__ import annotations
@@ -26,8 +27,9 @@ _NEEDED = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
-#: Trace rows do not contain the servers' logs, but Raft's notes report changes of the log, role and
-#: vote. This maps a note's id to the kind of change, and to the field with the term, index or node.
+#: A trace does not contain the servers' logs, but Raft writes a trace note when a log, role or vote
+#: changes. The keys are the ids of these notes. Each value is the kind of change, and the name of
+#: the note's field that holds the term, index or node.
 _NOTES = {
     "adopts_term": ("follower", "term"),
     "leads_term": ("leader", "term"),
@@ -49,7 +51,7 @@ _ROLES = ("follower", "candidate", "leader")
 
 
 def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
-    """Reads the lines that follow the header.
+    """Reads the rows of a trace file, given its parsed header and the remaining lines.
 
     Raises:
         ValueError: The trace is of another protocol, or a field has the wrong type.
@@ -61,8 +63,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
             try:
                 row = json.loads(text.decode())
             except (ValueError, RecursionError):
-                # Skip a damaged line. The row count below will then differ from the header's, which
-                # marks the record as incomplete.
+                # Skip a damaged line. The number of rows read then differs from the number in the
+                # header, so the code below marks the recorded run as incomplete.
                 continue
             if "format" in row:
                 raise ValueError("a second trace begins here; each run needs a file of its own")
@@ -79,8 +81,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     if record.gap:
         record.missing = "restarts"
         if '"action": "duplicate"' in json.dumps(header):
-            # This run duplicates messages. If the row of the original is missing, a late copy looks
-            # like a newly sent message, so ignore all sends.
+            # The network in this run duplicates messages. If the trace row of an original message
+            # is missing, its late copy looks like a newly sent message. So ignore all send events.
             for e in record.events:
                 if e.kind == "send":
                     e.kind, e.message = "state", None
@@ -88,7 +90,7 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
 
 
 def _initial_record(header: dict[str, Any]) -> Record:
-    """Builds a record without events, with the initial state that the trace's header describes."""
+    """Builds a `Record` that has the initial state from the trace's header, but no events yet."""
     if header.get("version") != VERSION:
         raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
     name = header["protocol"]["name"].removesuffix("_with_workload")
@@ -134,7 +136,7 @@ class _Reader:
         setup = json.dumps(header)
         if re.search(r'"action": "(set_state|send)"', setup):
             self.record.doubt = 1, "states or messages in this run were made by hand"
-        # The protocol "raft" only holds elections, so its logs never change.
+        # The protocol named "raft" implements only elections, so its servers' logs never change.
         self._static_logs = self.record.fixed
         if self.record.voters and "journal" in header:
             self.record.fixed |= not _CHANGE.search(setup)
@@ -147,10 +149,12 @@ class _Reader:
         self._step = self._time = 0
         self._sent: set[int | None] = set()
         self._won = {self.record.leader}
-        #: Each server's disk writes since it started, as (completion time, line).
+        #: Each server's disk writes since its last start, as (completion time, line in the trace
+        #: file).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
-        #: The restart event of each server that has lost its disk and has been silent since. It
-        #: counts as a crash until the server shows a term again.
+        #: The keys are the servers that restarted with an empty disk and have shown no term since.
+        #: Each value is the server's restart event, which is treated as a crash until the server
+        #: shows a term again.
         self._retired: dict[str, RaftEvent] = {}
         self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
@@ -202,7 +206,8 @@ class _Reader:
             e.kind = "write"
             self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
         elif kind == "violation" and "note" not in row and row.get("invariant") in RULES:
-            # A violation with a note is about two leaders, which the other rows show anyway.
+            # Keep only violations without a "note" field. A violation with that field reports two
+            # leaders, and the other trace rows already show that.
             e.kind, e.detail = "broken", row["invariant"]
         return e.kind != "state" or e.role is not None
 
@@ -246,8 +251,8 @@ class _Reader:
         elif what in ("last", "commit"):
             setattr(e, what, value)
         elif what == "change":
-            # The note does not list the new voters. They are filled in later, from the first
-            # message that carries this entry.
+            # The trace note about a membership change does not list the new voters. They are filled
+            # in later, from the first message that carries this log entry.
             e.kind, e.last = what, value
             self._changes[number(row, "epoch"), value] = e
         else:
@@ -283,7 +288,8 @@ class _Reader:
                 self._gap(e.line, "receives a message that no earlier line sends")
             return True
         if m.number in self._sent and m.number is not None:
-            # Skip this row, because it is a copy that the network made of an earlier message.
+            # Skip this trace row, because it is a duplicate that the network made of an earlier
+            # message.
             return False
         self._sent.add(m.number)
         for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):

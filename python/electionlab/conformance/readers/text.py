@@ -13,7 +13,8 @@ from electionlab._util.validation import no_such
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
-#: The kinds of event that a text log can report, each with the fields that it requires.
+#: The keys are the kinds of event that a text log can report. Each value lists the fields that such
+#: an event must have.
 WORDS = {
     "start": (), "follower": ("term",), "candidate": ("term",), "leader": ("term",),
     "grant": ("term", "to"), "granted": ("term", "from"), "stored": ("term",),
@@ -69,7 +70,7 @@ def _rule(text: str) -> tuple[str, re.Pattern[str]]:
 
 
 def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Record:
-    """Reads the lines that the pattern describes, and skips all others.
+    """Converts the log lines that match the pattern to events, and skips all other lines.
 
     Raises:
         ValueError: No line has the pattern's form, or a number in one is not a number.
@@ -141,8 +142,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     elif vote:
         e.vote = NOBODY
     peer = _name(fields.get("to" if word == "grant" else "from", ""))
-    # Treat term 0 as a restart with an unknown term, because a starting server may print it before
-    # it has read its disk.
+    # A starting server may print term 0 before it has read its disk. So treat term 0 as a restart
+    # with an unknown term.
     if word == "start" or (word in ("follower", "stored") and e.term == 0):
         e.kind, e.role, e.term = "restart", "follower", e.term or None
     elif word == "grant":
