@@ -6,11 +6,12 @@
 #   dev/test.sh GROUP...   only these groups, with only their own tools
 #
 # Quick groups:
-#   cpp           all C++ test cases
+#   cpp           all C++ test cases; the randomized ones try few seeds
 #   python        the Python tests that are not marked slow
 #   tour          the first notebook
 #   lint          ruff, mypy, clang-format, and the layers of imports and includes
 # Full groups:
+#   seeds         the C++ test cases with all their seeds
 #   slow          the Python tests that are marked slow, and the fuzzers of the file readers
 #   docs          the examples in the pages, and all notebooks
 #   accuracy      the simulation against recorded measurements and published figures
@@ -29,7 +30,7 @@ unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
-full=(slow docs accuracy packaging mutants instructions browser wasm servers sanitize)
+full=(seeds slow docs accuracy packaging mutants instructions browser wasm servers sanitize)
 cores=$(getconf _NPROCESSORS_ONLN)
 cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
 logs=build/logs
@@ -45,7 +46,8 @@ fi
 # Builds the package and the C++ tests in one tree, so that the engine is compiled only once.
 build_with_cpp_tests() {
     setup_catch2
-    local options=(ELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON ELECTIONLAB_TESTS_FLAGS=-O0)
+    local options=(ELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON
+        "ELECTIONLAB_TESTS_FLAGS=-O0 -DCATCH_CONFIG_FAST_COMPILE")
     [ -e build/test/build.ninja ] || rm -f "$venv/.done-package"
     CMAKE_BUILD_PARALLEL_LEVEL=$cores SKBUILD_BUILD_DIR=build/test \
         SKBUILD_CMAKE_DEFINE=$(IFS=';' && echo "${options[*]}") setup_package --no-deps
@@ -74,14 +76,14 @@ run_ctest() {
 run_pytest() {
     setup_test_packages
     setup_package
-    python -m pytest -q -n "$cores" --timeout 1200 --timeout-method thread "$@"
+    python -m pytest -q -n "$cores" --durations 5 --timeout 1200 --timeout-method thread "$@"
 }
 
 # --- The groups -----------------------------------------------------------------------------------
 
 group_cpp() {
     build_with_cpp_tests
-    run_ctest test
+    ELECTIONLAB_FEW_SEEDS=1 run_ctest test
 }
 
 group_python() { run_pytest tests/python -m "not slow"; }
@@ -97,6 +99,11 @@ group_lint() {
     python dev/check_includes.py
     PYTHONPATH=python lint-imports --no-cache
     python -m mypy
+}
+
+group_seeds() {
+    build_with_cpp_tests
+    run_ctest test
 }
 
 group_slow() {
@@ -156,7 +163,7 @@ group_sanitize() {
     setup_catch2
     setup_clang
     build_sanitized
-    run_ctest sanitize
+    ELECTIONLAB_FEW_SEEDS=1 run_ctest sanitize
 }
 
 group_golden() {

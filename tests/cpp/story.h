@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
 #include <initializer_list>
 #include <memory>
 #include <string>
@@ -19,19 +20,11 @@ using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
 
-/// `seeds(many)` is the number of seeds to try. Sanitized builds try fewer than `many`.
-#if defined(__SANITIZE_ADDRESS__)
-inline constexpr bool slow_build = true;
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer)
-inline constexpr bool slow_build = true;
-#else
-inline constexpr bool slow_build = false;
-#endif
-#else
-inline constexpr bool slow_build = false;
-#endif
-constexpr std::int64_t seeds(std::int64_t many) { return slow_build ? many / 40 + 1 : many; }
+/// Whether randomized tests try fewer seeds, because ELECTIONLAB_FEW_SEEDS is set. The quick tests
+/// and the sanitized tests set it.
+inline const bool few_seeds = std::getenv("ELECTIONLAB_FEW_SEEDS") != nullptr;
+/// Returns the number of seeds to try, which is `many` unless `few_seeds` is true.
+inline std::int64_t seeds(std::int64_t many) { return few_seeds ? many / 40 + 1 : many; }
 
 /// Builds a list of nodes, or a list of groups of nodes.
 Value nodes(std::initializer_list<int> ids);

@@ -241,7 +241,7 @@ def failure(binary: Path, tests: str, mutant: tuple[str, int] | None = None) -> 
     switch = {f"ELECTIONLAB_MUTANT_{mutant[0]}": str(mutant[1])} if mutant else {}
     done = subprocess.run(
         [str(binary), tests, "--abort", "--reporter", "xml"],
-        env={**os.environ, **switch},
+        env={**os.environ, "ELECTIONLAB_FEW_SEEDS": "1", **switch},
         capture_output=True,
         text=True,
         errors="replace",

@@ -206,7 +206,7 @@ using random_model::explore_model;
 
 TEST_CASE("reduction: random protocols reach the same node states and get the same verdicts",
           "[check][reduction]") {
-    const std::int64_t models = story::slow_build ? 10 : 300;
+    const std::int64_t models = story::few_seeds ? 10 : 300;
     std::int64_t compared = 0, violated = 0, plain_states = 0, reduced_states = 0;
     for (std::int64_t seed = 0; compared < models; ++seed) {
         const auto plain = explore_model(seed, {});
@@ -232,7 +232,7 @@ TEST_CASE("reduction: random protocols reach the same node states and get the sa
         REQUIRE(explore_model(seed, {.threads = 3, .reduction = Reduction::full}).nodes ==
                 plain.nodes);
     }
-    if (!story::slow_build) {  // ten models are too few for statistics
+    if (!story::few_seeds) {  // ten models are too few for statistics
         CHECK(violated >= models / 10);
         CHECK(compared - violated >= models / 10);
         CHECK(reduced_states * 2 < plain_states);

@@ -349,7 +349,7 @@ TEST_CASE("time: equal timeouts split the votes forever, unless the clocks drift
                                   }}};
     SpaceSettings settings;
     settings.timing = Timing{us(100), {us(200), us(300)}, 0};
-    for (const Epoch terms : {1, story::slow_build ? 1 : 2}) {
+    for (const Epoch terms : {1, story::few_seeds ? 1 : 2}) {
         CAPTURE(terms);
         const auto same = explore(terms, settings, search_settings).result;
         CHECK(same.exhausted);

@@ -17,8 +17,9 @@ std::string stored(const Note& note) {
 
 // Whether the compiler accepts a format with this many arguments, of which the first is a NodeId.
 template <auto Format, std::size_t Arguments>
-concept Compiles =
-    requires { typename std::bool_constant<(detail::check_note(Format.text, Arguments, 1), true)>; };
+concept Compiles = requires {
+    typename std::bool_constant<(detail::check_note(Format.text, Arguments, 1), true)>;
+};
 
 template <std::size_t Size>
 struct Literal {

@@ -69,6 +69,7 @@ def test_an_exhibit_fails_in_the_stated_number_of_steps(name: str) -> None:
     assert isinstance(result, el.checker.EventualResult) or result.shortest
 
 
+@pytest.mark.slow
 @EVERY
 def test_an_exhibit_without_its_flag_passes_within_the_same_bounds(name: str) -> None:
     result = shown(name).repaired

@@ -199,6 +199,7 @@ def test_rings_in_random_orders_grow_as_their_papers_say(rings: Comparison) -> N
     assert orders == dict.fromkeys(orders, "n log n") | {"le_lann": "n^2"}
 
 
+@pytest.mark.slow
 def test_chang_roberts_matches_its_average_and_worst_case(rings: Comparison) -> None:
     for n in (5, 25, *LARGE_SIZES):
         usual = rings.measurement("chang_roberts", "first_messages", nodes=n)

@@ -101,6 +101,7 @@ def test_equal_timeouts_find_no_leader_within_10_s() -> None:
     assert "100.0 %" in str(result)
 
 
+@pytest.mark.slow
 def test_first_timeout_bounds_every_time(fitted: fig16.Fig16) -> None:
     """No downtime is below half the minimum timeout.
 
