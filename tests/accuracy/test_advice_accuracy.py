@@ -39,13 +39,13 @@ def test_the_kubernetes_model_agrees_with_client_go() -> None:
         assert real == 0 or distance < limit
 
 
-def test_a_wrong_timeout_is_noticed() -> None:
+def test_the_comparison_with_etcd_fails_if_the_simulated_timeout_is_wrong() -> None:
     wrong = accuracy.compare_etcd(accuracy.ETCD["runs"][0] | {"election_ms": 750})
     assert not agrees(wrong["changes"])
     assert not agrees(wrong["median"])
 
 
-def test_a_wrong_lease_or_outage_is_noticed() -> None:
+def test_the_comparison_with_client_go_fails_if_the_lease_or_the_outage_is_wrong() -> None:
     crash, silent = accuracy.CLIENT_GO["runs"][:2]
     assert not agrees(accuracy.compare_client_go(silent | {"fault": "refusing"})["changes"])
     longer = crash | {"setting": crash["setting"] | {"leaseDuration": 16_000}}

@@ -59,7 +59,7 @@ def test_every_kind_of_mistake_is_counted(entries: list[dict[str, Any]], expecte
     assert verdicts(entries) == expected
 
 
-def test_vague_answers_count_only_where_the_logs_cannot_tell() -> None:
+def test_a_vague_cause_is_accepted_only_if_the_logs_cannot_show_the_exact_one() -> None:
     assert verdicts([entry(cause="unknown")], "stop", "zookeeper") == "unknown"
     assert verdicts([entry(cause="killed")], "stop", "zookeeper") == "wrong"
     open_ended = entry(cause="isolated", sentence="in one direction or both")
@@ -70,7 +70,7 @@ def test_vague_answers_count_only_where_the_logs_cannot_tell() -> None:
 
 
 @pytest.mark.parametrize("fault", CAUSES)
-def test_the_documented_table_is_the_one_that_is_scored(fault: str) -> None:
+def test_the_scoring_accepts_exactly_the_causes_that_the_operators_guide_lists(fault: str) -> None:
     page = (DOCS / "guides/operators.md").read_text(encoding="utf-8")
     (row,) = re.findall(rf"^\| (?:\w+, )?{fault}\b.*", page, re.MULTILINE)
     for system, cell in zip(CANNOT_TELL, row.split("|")[3:6], strict=True):

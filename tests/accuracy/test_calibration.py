@@ -36,12 +36,12 @@ def stated() -> dict[str, tuple[float, float]]:
     return {name: (float(simulated), float(naive)) for name, simulated, naive in rows}
 
 
-def test_the_page_covers_every_measurement() -> None:
+def test_the_docs_list_every_stored_measurement() -> None:
     assert set(stated()) == {path.stem for path in MEASURED.glob("*.json")}
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in MEASURED.glob("*.json")))
-def test_the_page_states_the_computed_distances(name: str) -> None:
+def test_the_documented_distances_from_real_servers_match_the_computed_ones(name: str) -> None:
     result = compared(name)
     simulated, naive = stated()[name]
     assert result.distance == pytest.approx(simulated, abs=0.025)
@@ -132,7 +132,7 @@ def rises(**options: object) -> list[int]:
     return found
 
 
-def test_votes_are_withheld_by_ticks_as_in_etcd() -> None:
+def test_stickiness_by_ticks_costs_an_extra_term_in_one_election_of_five() -> None:
     """A candidate with timeout T is ignored if the voter's tick T comes later (about 1 in 5)."""
     by_ticks = np.mean(np.array(rises()) > 1)
     by_time = np.mean(np.array(rises(stickiness_by_ticks=False)) > 1)
@@ -144,7 +144,9 @@ def test_votes_are_withheld_by_ticks_as_in_etcd() -> None:
 
 
 @pytest.mark.parametrize("option", [{"pre_vote": True}, {"reads": "lease"}, {"check_quorum": True}])
-def test_withholding_by_ticks_elects_under_every_fault(option: dict[str, object]) -> None:
+def test_raft_with_stickiness_by_ticks_elects_after_a_partition_and_a_pause(
+    option: dict[str, object],
+) -> None:
     protocol = el.Raft(
         5, timeout_policy="quantised", tick_ms=30, election_timeout_ms=(150, 270),
         heartbeat_interval_ms=30, leader_stickiness=True, stickiness_by_ticks=True, **option,

@@ -28,12 +28,12 @@ reports = _writer()
 TEXT = reports.PAGE.read_text(encoding="utf-8")
 
 
-def test_the_page_states_the_measured_numbers() -> None:
+def test_the_documented_numbers_of_public_reports_match_the_simulations() -> None:
     said, measured = TEXT.splitlines(), reports.filled(TEXT).splitlines()
     assert said == measured, "run dev/generate/public_reports.py"
 
 
-def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
+def test_the_docs_have_one_row_for_each_reproduced_report_in_order() -> None:
     tried, open_ones = TEXT.split("\n## Open\n")
     rows = re.findall(r"^\| [^|[]*\[([^]]+)\]\(", tried, re.M)
     assert rows == list(CASES)

@@ -96,7 +96,9 @@ def test_a_saved_page_shows_logs_and_adds_to_them(browser: Any, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("protocol", [el.Zab, el.MultiPaxos, el.Viewstamped])
-def test_other_protocols_show_their_logs_and_elide_long_ones(browser: Any, protocol: Any) -> None:
+def test_logs_of_other_protocols_are_shown_and_long_ones_are_shortened(
+    browser: Any, protocol: Any
+) -> None:
     cluster = el.Cluster(protocol(3), seed=1, initial_leader=1)
     cluster.run(until=40)
     command = next(c for c in cluster.protocol.about["commands"] if c["fields"])

@@ -157,7 +157,7 @@ def test_links_of_notebooks_work_where_the_readme_starts_jupyter() -> None:
     assert links > 20
 
 
-def test_protocol_in_the_docstring_elects() -> None:
+def test_the_example_protocol_in_the_docstring_elects_a_leader() -> None:
     doc = user_protocol.__doc__ or ""
     code = textwrap.dedent(doc.split("::\n", 1)[1])
     space: dict[str, Any] = {"el": el}

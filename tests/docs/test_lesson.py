@@ -64,7 +64,7 @@ def test_the_experiments_work_whenever_a_student_clicks(wait_ms: int) -> None:
 
 @pytest.mark.parametrize("nodes", [7, 8])
 @pytest.mark.parametrize("down", [3, 4])
-def test_an_eighth_server_does_not_help(nodes: int, down: int) -> None:
+def test_seven_and_eight_servers_both_tolerate_only_three_crashes(nodes: int, down: int) -> None:
     cluster = el.Cluster(
         el.Raft(nodes), seed=1, actions=[el.actions.crash(n + 1) for n in range(down)]
     )

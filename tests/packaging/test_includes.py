@@ -44,12 +44,12 @@ def plant(tree: Path, name: str, text: str) -> None:
     path.write_text(text, encoding="utf-8")
 
 
-def test_project_keeps_the_layers() -> None:
+def test_the_projects_includes_obey_the_layering_rules() -> None:
     result = check(ROOT)
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_tree_that_keeps_the_rules_passes(tree: Path) -> None:
+def test_the_include_check_accepts_a_valid_source_tree(tree: Path) -> None:
     result = check(tree)
     assert result.returncode == 0, result.stdout + result.stderr
 

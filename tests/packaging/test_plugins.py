@@ -94,12 +94,12 @@ def test_a_plugin_supports_faults_and_traces(lowest: Any, tmp_path: Path) -> Non
     assert whole_state(cluster) == before
 
 
-def test_checker_finds_two_leaders(lowest: Any) -> None:
+def test_the_checker_finds_two_leaders_in_a_plugin_protocol(lowest: Any) -> None:
     found = el.check(lowest(2), "one_leader_at_a_time", bounds=el.checker.Bounds(depth=6))
     assert found.violated
 
 
-def test_trials_in_other_processes_are_the_same(lowest: Any) -> None:
+def test_a_sweep_of_a_plugin_gives_the_same_result_in_other_processes(lowest: Any) -> None:
     """New processes load the library themselves."""
 
     def swept(executor: Any) -> Any:

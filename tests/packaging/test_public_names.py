@@ -107,7 +107,7 @@ def test_the_api_page_lists_names_that_exist() -> None:
             assert last in EXPECTED[path], name
 
 
-def test_a_name_in_a_submodule_is_suggested_at_the_top() -> None:
+def test_a_missing_top_level_name_is_suggested_from_its_submodule() -> None:
     with pytest.raises(
         AttributeError, match=r"no attribute 'crash'; did you mean 'actions\.crash'"
     ):

@@ -193,7 +193,9 @@ def test_an_unconditional_put_elects_two_leaders(etcd: el.real.RealCluster) -> N
         assert_both_keep_leading(contest)
 
 
-def test_unread_renewals_leave_two_leaders_after_a_pause(etcd: el.real.RealCluster) -> None:
+def test_a_recipe_that_ignores_renewal_replies_has_two_leaders_after_a_pause(
+    etcd: el.real.RealCluster,
+) -> None:
     with running(etcd, "unread_renewal", fenced=False) as contest:
         paused = contest.pause()
         contest.wait_leader(DEADLINE_S, other_than=paused)
@@ -229,6 +231,8 @@ def test_only_the_flawed_recipe_waits_for_a_predecessor_that_is_gone(
         assert second.leads == (make is ZooKeeperElection)
 
 
-def test_the_flawed_zookeeper_recipe_runs_in_a_contest(zookeeper: el.real.RealCluster) -> None:
+def test_the_flawed_zookeeper_recipe_elects_one_leader_without_faults(
+    zookeeper: el.real.RealCluster,
+) -> None:
     with running(zookeeper, "ignored_vanishing", ttl_s=LONG_TTL_S) as contest:
         assert len(contest.leaders) == 1

@@ -12,7 +12,7 @@ namespace draws_test {
 using namespace electionlab;
 using namespace electionlab::check;
 
-TEST_CASE("draws: a stream yields the chosen value, and a seed is found for given draws",
+TEST_CASE("draws: a random stream can be built, or a seed found, that makes the given choices",
           "[check][draws]") {
     for (std::uint32_t choices = 1; choices <= 16; ++choices) {
         for (std::uint32_t choice = 0; choice < choices; ++choice) {

@@ -56,7 +56,7 @@ bool same(const Transition& a, const Transition& b) {
 
 // The fast paths compute a fingerprint incrementally. Without them, the successor state is built
 // and hashed from scratch.
-TEST_CASE("space: each step leads to the same fingerprint with and without the fast paths",
+TEST_CASE("state space: each step leads to the same fingerprint with and without the fast paths",
           "[check][expansion]") {
     for (const char* const protocol : {"raft", "bully", "paxos", "itai_rodeh"}) {
         const CatalogEntry& entry = find_protocol(protocol);

@@ -136,7 +136,8 @@ TEST_CASE("reference model: the shortest run to two leaders in one term has seve
     }
 }
 
-TEST_CASE("reference model: symmetry keeps one state of each orbit", "[check][symmetry]") {
+TEST_CASE("reference model: symmetry reduction counts states that differ only in node ids once",
+          "[check][symmetry]") {
     // tests/python/checker/test_reference_model.py counts these independently, by permuting every
     // state.
     const std::pair<const char*, std::int64_t> orbits[] = {
@@ -397,7 +398,7 @@ TEST_CASE("searches: an exception from a predicate ends the search and is kept i
     CHECK_THROWS_WITH(std::rethrow_exception(result.failure), contains("too many messages"));
 }
 
-TEST_CASE("sometimes: a reachable predicate gets a shortest witness, an unreachable one none",
+TEST_CASE("searches: a reachable 'sometimes' predicate gets a shortest witness, others get none",
           "[check]") {
     SearchSettings settings;
     const auto leads = [](std::size_t count) {

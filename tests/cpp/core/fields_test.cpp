@@ -98,7 +98,8 @@ TEST_CASE("fields: changing any one field breaks equality and changes the hash",
     CHECK(differs([](Whole& w) { w.more = {8, 9}; }));
 }
 
-TEST_CASE("fields: neighbouring lists cannot be confused", "[core][fields]") {
+TEST_CASE("fields: moving an element from one list field to the next changes the hash",
+          "[core][fields]") {
     Whole a, b;
     a.list = {1, 2};
     b.list = {1};

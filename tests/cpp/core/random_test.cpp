@@ -10,7 +10,7 @@ namespace random_test {
 
 using namespace electionlab;
 
-TEST_CASE("random: SplitMix64 gives the published words", "[core][random]") {
+TEST_CASE("random: SplitMix64 matches the published test vectors", "[core][random]") {
     // The published test vectors of the reference implementation (S. Vigna, splitmix64.c).
     constexpr std::array<std::uint64_t, 5> of_1234567 = {
         6457827717110365317ULL, 3203168211198807973ULL, 9817491932198370423ULL,

@@ -512,7 +512,7 @@ TEST_CASE("properties: they are checked after every event, and a violation is re
           std::vector<std::string>{"logs_agree", "nobody_suspects_itself"});
 }
 
-TEST_CASE("properties: a node that is down counts with its durable disk",
+TEST_CASE("properties: a crashed node is checked with only the writes that reached its disk",
           "[node][properties][fault]") {
     SimulationConfig config;
     config.every_node.write_delay = Distribution::constant(ms(4));

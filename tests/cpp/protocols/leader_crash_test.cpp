@@ -107,7 +107,8 @@ TEST_CASE("leader crash: Ring of 2 to 9 finds a new leader whenever the old one 
              GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("leader crash: Raft of two has no leader any more, and says why", "[raft][liveness]") {
+TEST_CASE("leader crash: a Raft cluster of two elects no new leader, and reports the reason",
+          "[raft][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("raft", 2, Dict{}, Dict{{"seed", seed}}, false);
         CAPTURE(seed);

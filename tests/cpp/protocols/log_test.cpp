@@ -60,7 +60,7 @@ TEST_CASE("log: in Raft and Zab, a follower may truncate its log but a leader ma
     CHECK_FALSE(may_truncate(zab, &Zab::Disk::history));
 }
 
-TEST_CASE("log: it behaves like a vector, and its copies never change", "[log]") {
+TEST_CASE("log: a log behaves like a vector, and changing it does not affect its copies", "[log]") {
     const RandomStream stream{7};
     std::uint64_t draw = 0;
     const auto below = [&](std::int64_t n) {
@@ -85,7 +85,7 @@ TEST_CASE("log: it behaves like a vector, and its copies never change", "[log]")
     }
 }
 
-TEST_CASE("log: a long one is searched in few steps and freed without recursion", "[log]") {
+TEST_CASE("log: a long log is searched in few steps and freed without recursion", "[log]") {
     Log<std::int64_t> log;
     log.append(std::vector<std::int64_t>(200'000));
     for (const std::int64_t wanted : {0, 1, 77'777, 131'072, 200'000}) {

@@ -129,7 +129,8 @@ TEST_CASE("coordination: a failed request returns its error code and changes not
     CHECK_FALSE(b.work.persist);
 }
 
-TEST_CASE("coordination: the stat counts as the documentation says", "[coordination]") {
+TEST_CASE("coordination: a znode's Stat has the versions and zxids that ZooKeeper documents",
+          "[coordination]") {
     Bench b;
     const SessionId session = b.connect(1);
     const Zxid start = b.db.zxid;
@@ -475,7 +476,8 @@ TEST_CASE("coordination: replies and events reach the user in the service's orde
     CHECK(h.work.events.empty());
 }
 
-TEST_CASE("coordination: a pong counts only when nothing is missing", "[coordination][client]") {
+TEST_CASE("coordination: a Pong proves the connection alive only if no request or reply is missing",
+          "[coordination][client]") {
     Handle h;
     h.open();
     h.part().ask(Exists{{}, "/a", false});
@@ -538,7 +540,7 @@ TEST_CASE("coordination: an event that overtakes Connected waits for it",
     CHECK(h.events() == Strings{"reconnected", "event"});
 }
 
-TEST_CASE("coordination: a client knows its watches as the service does",
+TEST_CASE("coordination: a client tracks the same watches that the service registers",
           "[coordination][client]") {
     Handle h;
     h.open();

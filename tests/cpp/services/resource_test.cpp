@@ -253,7 +253,7 @@ TEST_CASE("fencing: options are checked", "[resource][errors]") {
                       contains("heartbeat_interval_ms=0"));
 }
 
-TEST_CASE("fencing: golden runs", "[resource][golden]") {
+TEST_CASE("fencing: golden runs match their stored hashes", "[resource][golden]") {
     const auto run = [](const char* name, const char* fencing) {
         return golden::Run{name,
                            name,

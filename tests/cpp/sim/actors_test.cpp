@@ -203,7 +203,8 @@ TEST_CASE("actors: with fencing no stale write gets through, without it some do"
     CHECK(stale > 0);
 }
 
-TEST_CASE("actors: clients can be cut off from the service, and it can be down", "[sim][actors]") {
+TEST_CASE("actors: a cut-off lock holder is replaced, and nobody leads while the service is down",
+          "[sim][actors]") {
     Story s = lock_cluster(true, 3);
     s.until(60);
     const NodeId holder = s.leader();

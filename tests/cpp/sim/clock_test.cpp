@@ -231,7 +231,7 @@ TEST_CASE("timer lateness delays the handler and nothing else", "[sim][clock]") 
     CHECK(s.due_ns(1, "election") == 102'000'000);
 }
 
-TEST_CASE("timeouts: redrawn is uniform over its range", "[sim][timeout]") {
+TEST_CASE("timeouts: the 'redrawn' policy is uniform over its range", "[sim][timeout]") {
     const auto drawn = timeouts("redrawn", 1, 15'000, 1);
     std::map<std::int64_t, int> cells;
     std::map<std::int64_t, double> shares;
@@ -247,7 +247,8 @@ TEST_CASE("timeouts: redrawn is uniform over its range", "[sim][timeout]") {
     CHECK(chi_square(cells, shares, 15'000) < 36.1);  // 14 degrees of freedom, 1 in 1,000
 }
 
-TEST_CASE("timeouts: drawn once is kept until the node starts again", "[sim][timeout]") {
+TEST_CASE("timeouts: the 'drawn_once' policy keeps its timeout until the node restarts",
+          "[sim][timeout]") {
     const auto drawn = timeouts("drawn_once", 1, 100, 1);
     for (const auto& [at, due] : drawn) {
         REQUIRE(due - at == drawn[0].second - drawn[0].first);
@@ -265,7 +266,8 @@ TEST_CASE("timeouts: drawn once is kept until the node starts again", "[sim][tim
     CHECK(s.due_ns(1, "election") - 10'000'000 != first);
 }
 
-TEST_CASE("timeouts: rounded makes both ends of the range half as likely", "[sim][timeout]") {
+TEST_CASE("timeouts: the 'rounded' policy makes both ends of the range half as likely",
+          "[sim][timeout]") {
     const auto drawn = timeouts("rounded", 10, 30'000, 1);
     std::map<std::int64_t, int> counts;
     std::map<std::int64_t, double> shares;
@@ -279,7 +281,7 @@ TEST_CASE("timeouts: rounded makes both ends of the range half as likely", "[sim
     CHECK(chi_square(counts, shares, 30'000) < 37.7);  // 15 degrees of freedom, 1 in 1,000
 }
 
-TEST_CASE("timeouts: quantised fires on a tick of the node, after a uniform number of ticks",
+TEST_CASE("timeouts: the 'quantised' policy fires on a tick, after a uniform number of ticks",
           "[sim][timeout]") {
     for (const std::int64_t seed : {1, 2, 3}) {
         const auto drawn = timeouts("quantised", 10, 11'000, seed);
@@ -301,7 +303,7 @@ TEST_CASE("timeouts: quantised fires on a tick of the node, after a uniform numb
     }
 }
 
-TEST_CASE("timeouts: quantised per term keeps its number of ticks until the term changes",
+TEST_CASE("timeouts: 'quantised_per_term' keeps its number of ticks until the term changes",
           "[sim][timeout]") {
     const std::int64_t tick = 10'000'000;
     const auto ticks = [&](std::int64_t at, std::int64_t due) {
@@ -340,7 +342,7 @@ TEST_CASE("timeouts: quantised ticks run on the node's own clock", "[sim][timeou
     }
 }
 
-TEST_CASE("timeouts: redrawn each tick fires with a probability that grows with each tick",
+TEST_CASE("timeouts: 'redrawn_each_tick' fires with a probability that grows with each tick",
           "[sim][timeout]") {
     // At the i-th tick past the minimum it fires with probability i * tick / (max - min).
     const auto drawn = timeouts("redrawn_each_tick", 15, 20'000, 1);

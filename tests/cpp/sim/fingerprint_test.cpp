@@ -194,7 +194,8 @@ TEST_CASE("fingerprint: depends on the seed and the trial", "[sim][fingerprint]"
     CHECK(of(1, 0) != of(1, 1));
 }
 
-TEST_CASE("fingerprint: depends on the published disk", "[sim][fingerprint]") {
+TEST_CASE("fingerprint: depends on whether a node changed its disk before or after a send",
+          "[sim][fingerprint]") {
     Story first_set = probe(), first_sent = probe();
     for (Story* s : {&first_set, &first_sent}) {
         s->until(1);

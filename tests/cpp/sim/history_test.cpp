@@ -277,17 +277,17 @@ void programs(const char* protocol, std::int64_t count) {
 
 }  // namespace
 
-TEST_CASE("history: random programs of step, peek, fork, undo and replay, Raft",
+TEST_CASE("history (Raft): step, peek, fork, undo and replay work in random order",
           "[sim][history][property][raft]") {
     programs("raft", seeds(3400));
 }
 
-TEST_CASE("history: random programs of step, peek, fork, undo and replay, Bully",
+TEST_CASE("history (Bully): step, peek, fork, undo and replay work in random order",
           "[sim][history][property][bully]") {
     programs("bully", seeds(3300));
 }
 
-TEST_CASE("history: random programs of step, peek, fork, undo and replay, Ring",
+TEST_CASE("history (Ring): step, peek, fork, undo and replay work in random order",
           "[sim][history][property][ring]") {
     programs("ring", seeds(3300));
 }

@@ -36,7 +36,8 @@ struct ManualMonitor {
 
 }  // namespace
 
-TEST_CASE("measures: a failover in Bully, to the millisecond", "[sim][measures][bully]") {
+TEST_CASE("measures: the times of a Bully failover match a hand calculation",
+          "[sim][measures][bully]") {
     // Messages take 5 ms. Node 3 crashes at 100.5, and its last heartbeat arrives at 105. Nodes 1
     // and 2 time out 200 ms later, at 305. Node 2 waits for an answer until 355 and then leads,
     // which node 1 learns at 360.
@@ -71,7 +72,8 @@ TEST_CASE("measures: a failover in Bully, to the millisecond", "[sim][measures][
           R"("until_followed_ms": 259.5, "until_agreed_ms": 259.5}])");
 }
 
-TEST_CASE("measures: split brain in Bully, to the millisecond", "[sim][measures][split_brain]") {
+TEST_CASE("measures: the duration of split brain in Bully matches a hand calculation",
+          "[sim][measures][split_brain]") {
     // The partition at 100.5 loses the heartbeats sent at 100, so nodes 1 and 2 last heard from the
     // leader at 55. They time out at 255, and node 2 leads from 305. After the heal at 500.5, node
     // 2's heartbeat reaches node 4 at 510. Node 4 announces itself again, and node 2 steps down at
@@ -88,7 +90,8 @@ TEST_CASE("measures: split brain in Bully, to the millisecond", "[sim][measures]
     CHECK(s->monitor().failovers().empty());  // there was always a leader
 }
 
-TEST_CASE("measures: the first leader and the first agreement", "[sim][measures]") {
+TEST_CASE("measures: the times of the first leader and the first agreement are recorded",
+          "[sim][measures]") {
     Story s("bully", 3, Dict{}, Dict{{"network", network(5)}});
     s.until(100);
     CHECK(s.measures().first_leader == Instant{});  // node 3 leads from its start
@@ -151,7 +154,7 @@ TEST_CASE("measures: a replaced leader that resumes is no leader change until it
     }
 }
 
-TEST_CASE("measures: an election is false if the leader had neither crashed nor given up",
+TEST_CASE("measures: an election counts as false if the leader neither crashed nor resigned",
           "[sim][measures]") {
     ManualMonitor t(3);
     t.all_start();
@@ -373,7 +376,7 @@ TEST_CASE("measures: recovery is counted from the last fault to the agreement th
     CHECK(t.monitor.recovery() == ms(15));
 }
 
-TEST_CASE("measures: failures survived are the leaders lost to a fault and replaced",
+TEST_CASE("measures: failures_survived counts the leaders that were lost to a fault and replaced",
           "[sim][measures][fault]") {
     Story s("raft", 5, Dict{}, Dict{{"seed", 1}});
     REQUIRE(s.until_agreement(5000));
@@ -420,7 +423,8 @@ TEST_CASE("measures: two leaders of one epoch are a violation, whenever they led
     CHECK(t.monitor.leader(t.views) == 3);
 }
 
-TEST_CASE("measures: the leaders' share of the load counts both directions", "[sim][measures]") {
+TEST_CASE("measures: the leader's share of the traffic counts sent and received messages",
+          "[sim][measures]") {
     Story s("raft", 5, Dict{{"election_timeout_ms", 1e6}},
             Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(1040);

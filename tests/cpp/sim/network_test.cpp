@@ -353,7 +353,7 @@ TEST_CASE("network: on a link that becomes FIFO, new messages stay behind those 
     }
 }
 
-TEST_CASE("network: copies share a number, and an action on it applies to the earliest copy",
+TEST_CASE("network: duplicates share a message number, and an action applies to the earliest one",
           "[sim][network][fault]") {
     Story s = chatter(2, network(5));
     s.until(1.5);

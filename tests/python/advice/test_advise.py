@@ -76,7 +76,7 @@ def test_the_network_formula_is_close_to_a_plain_simulation() -> None:
     assert counted / 4 < estimated < counted * 4
 
 
-def test_a_rare_stall_gets_a_useful_interval() -> None:
+def test_rare_disk_stalls_get_a_confidence_interval_within_the_theoretical_bounds() -> None:
     """No stall below 0.8 s deposes etcd's leader, and every stall above 2 s does."""
     row = default_row("etcd", fsync_ms={50: 8, 99: 60})
     least, most = 10 * 86_400 * 30 * Time("", {50: 8, 99: 60}).above([2000, 800])
@@ -124,7 +124,7 @@ def test_timeouts_below_the_default_need_known_pauses() -> None:
     assert "-> 200/5/100" in command("zookeeper --pauses-per-hour 0").output
 
 
-def test_a_hopeless_setting_is_not_recommended(tmp_path: Path) -> None:
+def test_advise_exits_with_1_if_no_setting_can_be_recommended(tmp_path: Path) -> None:
     ran = command(f"etcd --setting 10/50 --round-trip 400 --plot {tmp_path}/a.png")
     assert ran.exit_code == 1
     assert "None of these settings" in ran.output
@@ -168,7 +168,7 @@ def test_a_lease_that_allows_two_leaders_is_not_recommended() -> None:
     assert "allows two leaders" in ran.output
 
 
-def test_the_commands_errors_name_its_options() -> None:
+def test_errors_of_the_advise_command_name_the_command_line_options() -> None:
     assert "--pause=2000.0, --pauses-per-hour: give both" in command("etcd --pause 2s").output
 
 

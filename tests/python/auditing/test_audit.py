@@ -127,7 +127,7 @@ def test_a_clock_step_causes_no_wrong_answer(step: int, tmp_path: Path) -> None:
         assert change.cause in (true.cause, "unknown")
 
 
-def test_a_gap_is_neither_a_pause_nor_a_crash(tmp_path: Path) -> None:
+def test_missing_log_lines_are_not_mistaken_for_a_pause_or_a_crash(tmp_path: Path) -> None:
     at = whole("example").changes[1].at.timestamp()
     audit = audit_of(without(files_of("example"), "member2.log", at - 2, at + 2), tmp_path)
     assert [change.cause for change in audit.changes] == ["paused", "unknown", "quorum"]
@@ -148,7 +148,7 @@ def test_a_log_that_begins_late_causes_no_wrong_answer(
                     assert causes.get(change.term) == "paused", (file, start)
 
 
-def test_a_gap_is_reported_and_the_sentence_asks_for_that_log(tmp_path: Path) -> None:
+def test_the_audit_reports_missing_log_lines_and_asks_for_the_complete_log(tmp_path: Path) -> None:
     cut = next(change for change in whole("etcd-3.7").changes if change.cause == "isolated")
     at = cut.at.timestamp()
     audit = audit_of(without(files_of("etcd-3.7"), f"{cut.to}.log", at - 3, at + 0.1), tmp_path)
@@ -158,18 +158,18 @@ def test_a_gap_is_reported_and_the_sentence_asks_for_that_log(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("name", CAPTURES)
-def test_complete_logs_raise_no_suspicion(name: str) -> None:
+def test_complete_logs_get_no_note_about_missing_lines_or_mixed_clusters(name: str) -> None:
     assert not re.search("lacks lines|different clusters", " ".join(whole(name).notes))
 
 
-def test_a_missing_election_does_not_pass_on_its_cause(tmp_path: Path) -> None:
+def test_the_cause_of_an_unlogged_election_is_not_attributed_to_another_one(tmp_path: Path) -> None:
     killed = next(change for change in whole("nomad").changes if change.cause == "killed")
     at = killed.at.timestamp()
     files = without(files_of("nomad"), f"{killed.to}.log", at - 0.005, at + 0.5)
     assert "killed" not in [change.cause for change in audit_of(files, tmp_path).changes]
 
 
-def test_a_missing_candidacy_is_no_sign_of_a_second_cluster(tmp_path: Path) -> None:
+def test_missing_candidate_lines_are_not_mistaken_for_a_second_cluster(tmp_path: Path) -> None:
     files = replaced(files_of("consul"), r".*entering candidate.* term=(?!2$)\d+$", "")
     assert audit_of(files, tmp_path).system == "hashicorp/raft"
 
@@ -179,13 +179,13 @@ def test_zookeeper_logs_without_exceptions_do_not_imply_a_kill(tmp_path: Path) -
     assert "killed" not in [change.cause for change in audit.changes]
 
 
-def test_a_leader_without_a_successor_gets_a_note(tmp_path: Path) -> None:
+def test_the_audit_reports_a_leader_that_stepped_down_without_a_successor(tmp_path: Path) -> None:
     audit = audit_of({"log": files_of("example")["member3.log"][:103]}, tmp_path)
     assert "member3 stopped leading because no majority answered it" in " ".join(audit.notes)
     assert not whole("example").notes
 
 
-def test_a_prefix_that_differs_in_every_line_names_no_host(tmp_path: Path) -> None:
+def test_a_prefix_that_differs_in_every_line_is_not_taken_for_a_host_name(tmp_path: Path) -> None:
     files = {
         name: [f"id{n} {line}" for n, line in enumerate(lines)]
         for name, lines in files_of("etcd-3.4").items()
@@ -384,7 +384,9 @@ LATE = (
         ("[myid:1] FOLLOWING - LEADER ELECTION TOOK", "[myid:1] Set the current epoch to 9"),
     ],
 )
-def test_endless_campaigns_are_thinned_out_but_a_change_is_kept(endless: str, news: str) -> None:
+def test_the_log_scan_keeps_a_bounded_number_of_repeated_campaigns_and_any_change(
+    endless: str, news: str
+) -> None:
     kept = []
     for count in (500, 5000):
         lines = enumerate([endless] * count + [news] + [endless] * count)

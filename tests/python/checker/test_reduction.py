@@ -124,7 +124,7 @@ def test_symmetry_does_not_rename_the_nodes_that_are_mentioned(command: Any, mer
     assert (merged.states < plain.states) == merges
 
 
-def test_two_leaders_need_two_elections() -> None:
+def test_raft_needs_two_elections_to_have_two_leaders_at_once() -> None:
     one, two = (
         el.check(
             el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(elections=most, copies=1)

@@ -281,7 +281,7 @@ class Growing(el.UserProtocol):
 
 
 @pytest.mark.parametrize(("at_start", "states"), [(True, 0), (False, 1)])
-def test_a_state_that_cannot_be_compared_ends_a_check(at_start: bool, states: int) -> None:
+def test_a_state_that_cannot_be_compared_raises_a_check_error(at_start: bool, states: int) -> None:
     with pytest.raises(
         el.checker.CheckError, match=r"memory\.kept=<object.*must be made of"
     ) as caught:
@@ -536,7 +536,9 @@ def test_a_cell_that_was_not_explored_says_so() -> None:
     assert not cell.result.exhausted
 
 
-def test_the_row_of_raft_log_would_catch_a_stale_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_fault_matrix_detects_a_raft_log_without_the_log_check(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def verdict() -> str:
         return (
             el.checker.matrix(["raft_log"], ["delay"], threads=1).cell("raft_log", "delay").verdict

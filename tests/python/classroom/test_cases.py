@@ -69,7 +69,7 @@ def test_a_scheduler_runs_jobs_twice_unless_results_are_fenced(seed: int) -> Non
 
 
 @SEEDS
-def test_partition_leaders_are_appointed_and_not_elected(seed: int) -> None:
+def test_kafkas_partition_leaders_are_appointed_by_an_elected_controller(seed: int) -> None:
     def of(label: str) -> float:
         return fact("kafka", label, seed)
 
@@ -87,7 +87,9 @@ def test_partition_leaders_are_appointed_and_not_elected(seed: int) -> None:
 
 
 @SEEDS
-def test_the_breadcrumb_fences_and_a_lock_does_not(seed: int) -> None:
+def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_does_not(
+    seed: int,
+) -> None:
     def of(label: str) -> float:
         return fact("yarn", label, seed)
 
@@ -135,7 +137,7 @@ def test_the_spans_of_partition_leaders_cover_the_run_without_gaps() -> None:
             assert all(a[1] == b[0] for a, b in itertools.pairwise(spans))
 
 
-def test_both_counts_of_configuration_regressions_agree() -> None:
+def test_the_case_counts_no_more_configuration_regressions_than_stale_writes() -> None:
     """The resource counts writes with stale tokens, and the case counts them in the trace."""
     for seed in (1, 5, 9):
         found = el.classroom.cases["configuration"].run(seed=seed, runs=1)
@@ -216,7 +218,7 @@ def test_pre_vote_deadlocks_unless_check_quorum_is_on(name: str, seed: int) -> N
 
 
 @SEEDS
-def test_leadership_flaps_in_a_partial_network(seed: int) -> None:
+def test_the_leader_keeps_changing_in_a_partial_network_unless_pre_vote_is_on(seed: int) -> None:
     assert fact("partial_network", "plain_leaderships_median", seed) > 8
     assert fact("partial_network", "plain_acknowledged_median_percent", seed) < 75
     for label in ("pre_vote", "pre_vote_check_quorum"):
@@ -225,7 +227,7 @@ def test_leadership_flaps_in_a_partial_network(seed: int) -> None:
 
 
 @SEEDS
-def test_a_chain_changes_leaders_forever_without_pre_vote(seed: int) -> None:
+def test_a_chain_topology_keeps_changing_leaders_unless_pre_vote_is_on(seed: int) -> None:
     assert fact("chained", "plain_leaderships_median", seed) > 20
     # A leader is acknowledged nearly all the time, so only the changes show the problem.
     assert fact("chained", "plain_acknowledged_median_percent", seed) > 90
@@ -234,7 +236,9 @@ def test_a_chain_changes_leaders_forever_without_pre_vote(seed: int) -> None:
 
 
 @SEEDS
-def test_no_option_helps_in_the_constrained_election(seed: int) -> None:
+def test_pre_vote_and_check_quorum_do_not_help_if_the_connected_node_has_an_old_log(
+    seed: int,
+) -> None:
     for label in ("old_log", "old_log_pre_vote_check_quorum"):
         assert fact("constrained", f"{label}_acknowledged_median_percent", seed) < 5
     equal = "equal_logs_pre_vote_check_quorum"
@@ -264,7 +268,7 @@ def test_drift_makes_leases_overlap_within_the_bound_of_the_formula() -> None:
         assert fact("lease_drift", f"aware_{ppm}_ppm_two_holders_ms") == 0
 
 
-def test_a_herd_wakes_all_other_nodes_and_chained_watches_wake_one() -> None:
+def test_watching_the_leader_wakes_all_nodes_but_watching_the_predecessor_wakes_one() -> None:
     for nodes in (5, 9, 33):
         assert fact("herd", f"watch_leader_{nodes}_nodes_woken") == nodes - 1
         assert fact("herd", f"watch_predecessor_{nodes}_nodes_woken") == 1
@@ -443,7 +447,7 @@ def test_the_command_refuses_bad_arguments() -> None:
     assert "runs=0" in call("herd", "--runs", "0", code=2).output
 
 
-def test_the_page_matches_the_cases() -> None:
+def test_the_docs_give_the_title_question_and_story_of_every_case() -> None:
     page = " ".join((ROOT / "docs/teaching/cases.md").read_text(encoding="utf-8").split())
     for name, case in el.classroom.cases.items():
         assert f"electionlab show {name}" in page

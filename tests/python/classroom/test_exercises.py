@@ -79,7 +79,9 @@ def test_an_answer_of_the_wrong_type_gets_a_short_explanation() -> None:
     assert len(why) < 300
 
 
-def test_judging_is_silent_and_uses_no_hints(capsys: pytest.CaptureFixture[str]) -> None:
+def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert not el.exercises.judge("12.1", 0).right
     assert el.exercises.judge("12.1", 5).right
     assert capsys.readouterr().out == ""

@@ -86,7 +86,7 @@ def missing(grade: el.classroom.Grade) -> list[str]:
     return [one.name for one in grade.criteria if not one.met]
 
 
-def test_every_task_has_a_solution_here() -> None:
+def test_every_task_has_a_reference_solution() -> None:
     assert list(SOLUTIONS) == list(el.classroom.tasks)
 
 
@@ -371,7 +371,7 @@ def _rewrite_header(path: Path, change: Callable[[dict[str, Any]], object]) -> N
     path.write_text(_checksummed([json.dumps(header), *lines[1:]]), encoding="utf-8")
 
 
-def test_each_file_is_judged_alone(tmp_path: Path) -> None:
+def test_a_hostile_submission_does_not_affect_the_grades_of_other_files(tmp_path: Path) -> None:
     deep: list[Any] = []
     for _ in range(900):
         deep = [deep]
@@ -462,7 +462,7 @@ def test_submissions_with_a_common_prefix_are_flagged(tmp_path: Path) -> None:
     assert (x.same_as, y.same_as) == (("y",), ("x",))
 
 
-def test_each_student_has_a_seed(tmp_path: Path) -> None:
+def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) -> None:
     folder, seeds = tmp_path / "in", tmp_path / "class.csv"
     (folder / "Jo\u0308rg").mkdir(parents=True)
     for name, seed in (("ann", 101), ("bob", 101), ("Jo\u0308rg/bob", 103), ("eve", 1)):

@@ -111,7 +111,7 @@ def at(story: Story, begins: str) -> el.Cluster:
     return cluster
 
 
-def test_claims_specific_to_one_story_hold() -> None:
+def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     story = story_named("bully")
     assert at(story, "That is node 5").leader == 5
     assert in_flight(at(story, "Node 2 misses"), "Election", "2", "5")

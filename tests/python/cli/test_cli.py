@@ -51,7 +51,7 @@ def test_run_says_that_a_protocol_elects_only_once(protocol: str) -> None:
 
 
 @pytest.mark.parametrize("protocol", [protocol.name for protocol in ENGINE])
-def test_run_json_equals_the_library(protocol: str) -> None:
+def test_run_prints_json_that_matches_the_python_api(protocol: str) -> None:
     got = document("run", protocol, "-n", "4", "--crash", "leader@500ms", "--seed", "3")
     cluster = el.Cluster(
         PROTOCOLS[protocol](4), actions=[actions.at(500, actions.crash("leader"))], seed=3
@@ -69,7 +69,7 @@ def test_run_json_equals_the_library(protocol: str) -> None:
     assert (got["protocol"], got["nodes"], got["seed"]) == (protocol, 4, 3)
 
 
-def test_run_all_adds_routine_steps_and_rows() -> None:
+def test_run_with_all_also_prints_routine_steps_and_trace_rows() -> None:
     short, whole = (call("run", "raft", "--until", "1s", *more).stdout for more in ([], ["--all"]))
     assert "routine steps were left out" in short
     assert "routine" not in whole
@@ -133,7 +133,7 @@ def test_one_leader_at_a_time_makes_split_brain_a_failure() -> None:
     )
 
 
-def test_two_raft_nodes_cannot_lose_one() -> None:
+def test_run_explains_why_two_raft_nodes_have_no_leader_after_a_crash() -> None:
     arguments = ["run", "raft", "--nodes", "2", "--crash", "leader@500ms"]
     out = call(*arguments, "-q", code=1).stdout
     assert "no leader is possible: 1 node is up, and a quorum of 2 needs 2" in out
@@ -146,7 +146,7 @@ def test_two_raft_nodes_cannot_lose_one() -> None:
 @pytest.mark.parametrize(
     ("suffix", "starts"), [(".png", PNG), (".svg", b"<?xml"), (".pdf", b"%PDF")]
 )
-def test_run_plots(suffix: str, starts: bytes) -> None:
+def test_run_saves_a_plot_in_the_format_of_the_file_suffix(suffix: str, starts: bytes) -> None:
     plot = Path(f"run{suffix}")
     result = call("run", "ring", "-n", "3", "-q", "--plot", str(plot))
     assert plot.read_bytes().startswith(starts)
@@ -193,7 +193,7 @@ def test_bad_trace_files_are_refused() -> None:
     assert "directory" in refused("run", ".")
 
 
-def test_scenario_holds_differs_and_is_rewritten() -> None:
+def test_run_checks_a_scenario_reports_differences_and_can_rewrite_it() -> None:
     text = SCENARIO.read_text(encoding="utf-8")
     result = call("run", str(SCENARIO))
     assert result.stdout == text
@@ -230,7 +230,7 @@ def test_list_names_every_protocol_and_option() -> None:
     assert call("list", "raft").stdout == out[: out.index("\nbully: ") + 1]
 
 
-def test_fig16_json_table_csv_and_plot_equal_the_library() -> None:
+def test_all_outputs_of_the_fig16_command_match_the_python_api() -> None:
     arguments = [
         "study", "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5",
         "--threads", "1",
@@ -250,7 +250,7 @@ def test_fig16_json_table_csv_and_plot_equal_the_library() -> None:
         assert row == line
 
 
-def test_fig16_model_is_used() -> None:
+def test_the_fig16_command_uses_the_chosen_model() -> None:
     arguments = ["study", "fig16", "--trials", "20", "--curves", "150-300"]
     got = document(*arguments, "--model", "constant")
     same = fig16.run(20, 16, "150-300", model=fig16.CONSTANT)
@@ -329,7 +329,7 @@ def test_fig16_model_is_used() -> None:
         ("demo --seed -1", "seed=-1"),
     ],
 )
-def test_wrong_use_is_one_line_and_exit_2(arguments: str, message: str) -> None:
+def test_a_usage_error_prints_one_line_and_exits_with_2(arguments: str, message: str) -> None:
     assert message in refused(*arguments.split())
     assert not list(Path().iterdir())  # nothing half done is left
 
@@ -342,11 +342,11 @@ def test_a_full_disk_is_reported() -> None:
 @pytest.mark.parametrize(
     "arguments", [["bogus"], ["run"], ["run", "raft", "--bogus"], ["study", "x"]]
 )
-def test_unknown_words_are_wrong_use(arguments: list[str]) -> None:
+def test_unknown_arguments_print_the_usage_and_exit_with_2(arguments: list[str]) -> None:
     assert "Usage: " in call(*arguments, code=2).stderr
 
 
-def test_help_of_every_command() -> None:
+def test_the_help_lists_every_command_and_each_command_has_an_example() -> None:
     headings = re.findall(r"^(\w[\w ]*):$", call("--help").stdout, re.M)
     assert headings == [*COMMANDS, "Options"]
     listed = re.findall(r"^  ([a-z]+)  +\w", call("--help").stdout, re.M)
@@ -357,7 +357,7 @@ def test_help_of_every_command() -> None:
         assert "Example" in call(*command.split(), "-h").stdout, command
 
 
-def test_every_name_that_show_takes_has_one_meaning() -> None:
+def test_the_names_of_stories_cases_and_exhibits_are_all_distinct() -> None:
     lists = document("show")
     assert list(lists) == ["stories", "cases", "museum"]
     names = [*lists, *(item["name"] for items in lists.values() for item in items)]
@@ -390,7 +390,7 @@ def test_module_runs_and_says_its_version() -> None:
 
 
 @pytest.mark.slow
-def test_program_exit_codes_and_no_traceback() -> None:
+def test_failures_exit_with_1_or_2_and_print_no_traceback() -> None:
     done = program("run", "raft", "-n", "2", "--crash", "leader@500ms", "-q")
     assert (done.returncode, done.stderr) == (1, "")
     done = program("run", "rafft")
@@ -445,7 +445,7 @@ def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
     assert Path("p.png").read_bytes().startswith(b"\x89PNG")
 
 
-def test_two_outputs_need_two_files() -> None:
+def test_the_plot_and_the_trace_cannot_be_saved_to_the_same_file() -> None:
     result = subprocess.run(
         [sys.executable, "-m", "electionlab", "run", "raft", "--plot", "a.png", "--trace", "a.png"],
         capture_output=True, text=True, check=False,

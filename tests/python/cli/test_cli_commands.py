@@ -23,7 +23,7 @@ def test_a_run_carries_out_commands_and_shows_the_logs() -> None:
     assert json.loads(call(f"{line} --json").stdout)["logs"]["2"][-1]["committed"]
 
 
-def test_appends_that_change_nothing_are_routine() -> None:
+def test_run_hides_append_entries_that_change_nothing_unless_all_is_given() -> None:
     line = "run raft_log -n 3 --initial-leader 1 --command '1@1s Propose value=7'"
     assert call(line).stdout.count("receives AppendEntries") == 4  # both store it, and commit it
     assert call(f"{line} --all").stdout.count("receives AppendEntries") > 50
@@ -53,7 +53,7 @@ def test_a_check_takes_commands_and_options_for_one_node() -> None:
         ("check raft_log --command '1@5 Read'", "must be a node from 1 to 3, or 'leader'"),
     ],
 )
-def test_mistakes_are_explained(line: str, error: str) -> None:
+def test_invalid_arguments_exit_with_2_and_an_explanation(line: str, error: str) -> None:
     result = call(line)
     assert result.exit_code == 2
     assert error in result.stderr

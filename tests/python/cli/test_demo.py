@@ -21,7 +21,7 @@ PLOTS = (
 
 
 @pytest.mark.slow
-def test_demo_prints_checks_and_draws(tmp_path: Path) -> None:
+def test_demo_prints_every_election_and_saves_its_plots(tmp_path: Path) -> None:
     out = tmp_path / "new" / "out"
     arguments = ["demo", "--out", str(out), "--trials", "20", "--threads", "1"]
     result = CliRunner().invoke(app, arguments)
@@ -45,7 +45,7 @@ def test_demo_prints_checks_and_draws(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_demo_exits_1_when_an_example_ends_otherwise(
+def test_demo_exits_with_1_if_an_example_elects_an_unexpected_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wrong = demo.EXAMPLES[0]._replace(leader=1)
@@ -104,7 +104,7 @@ def test_examples_end_as_the_textbooks_say(example: Any) -> None:
 
 
 @pytest.mark.parametrize("example", demo.EXAMPLES, ids=lambda e: e.protocol)
-def test_examples_are_the_textbook_scenarios(example: Any) -> None:
+def test_the_demo_examples_match_the_textbook_scenario_files(example: Any) -> None:
     path = ROOT / "tests" / "scenarios" / example.protocol / "textbook.scenario"
     output = path.read_text(encoding="utf-8").split("----\n", 1)[1]
     lines = [line for line in output.splitlines() if line.startswith("  ")]

@@ -111,7 +111,7 @@ def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
     ],
     ids=repr,
 )
-def test_a_step_of_a_wall_clock_changes_no_leader(
+def test_a_jump_of_any_nodes_wall_clock_causes_no_leader_change(
     protocol: el.protocols.Protocol, step_ms: float
 ) -> None:
     for node in range(1, 5 if protocol.name in ("lease", "etcd_recipe") else 4):

@@ -522,7 +522,7 @@ def test_subclasses_are_preserved(tmp_path: Path) -> None:
     assert loaded.twice() == cluster.twice()
 
 
-def test_a_run_without_events_keeps_the_redo_history() -> None:
+def test_a_run_call_that_executes_no_event_keeps_the_redo_history() -> None:
     cluster = settled(el.Raft(3))
     cluster.run_for(100)
     last, end = cluster.last_event, whole_state(cluster)

@@ -406,7 +406,7 @@ def test_random_faults_are_injected_and_repaired(kind: str) -> None:
     assert whole_state(cluster.trace.replay()) == whole_state(cluster)
 
 
-def test_random_faults_without_repair_stop_at_keep_up() -> None:
+def test_unrepaired_random_crashes_stop_when_only_keep_up_nodes_are_left() -> None:
     cluster = el.Cluster(el.Bully(5), seed=1)
     cluster.at_random(el.actions.crash("random"), every_ms=50, repair_after_ms=False, keep_up=2)
     cluster.run_for(3000)

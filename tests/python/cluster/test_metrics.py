@@ -85,7 +85,7 @@ def test_an_ordinary_write_does_not_count_as_downtime() -> None:
     assert not cluster.failovers()
 
 
-def test_a_leader_has_sent_a_heartbeat_before_it_crashes() -> None:
+def test_the_leader_crash_experiment_waits_for_one_heartbeat_by_default() -> None:
     raft = el.Raft(15, election_timeout_ms=(150, 160))
 
     def split(experiment: experiments.Experiment) -> float:

@@ -253,7 +253,7 @@ def test_a_refused_action_keeps_the_redo_history() -> None:
     cluster.seek(last)
 
 
-def test_a_wait_without_events_is_part_of_the_history() -> None:
+def test_undo_and_replay_preserve_time_that_passed_without_events() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_for(20)
     assert cluster.now == 20.0
@@ -371,7 +371,7 @@ def test_peek_works_for_a_message_a_timer_and_an_action() -> None:
     assert whole_state(cluster) == state
 
 
-def test_peek_at_the_end_is_empty() -> None:
+def test_peek_returns_nothing_if_no_event_is_pending() -> None:
     cluster = el.Cluster(el.Bully(1), seed=1)
     cluster.run(max_events=10)
     cluster.crash(1)
@@ -391,7 +391,7 @@ def test_a_message_that_is_not_sent_yet_cannot_be_delivered() -> None:
     assert whole_state(cluster) == state
 
 
-def test_memory_of_a_long_history_stays_bounded_in_copies() -> None:
+def test_seeking_back_through_a_long_history_restores_each_state() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     marks = {}
     for _ in range(60):

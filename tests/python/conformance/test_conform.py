@@ -123,24 +123,28 @@ def test_an_older_message_is_not_mistaken_for_a_missing_one(
     assert judge(lines[:cut] + lines[cut + 1 :]).verdict == verdict
 
 
-def test_the_search_names_the_votes_that_it_supplies(judge: Judge) -> None:
+def test_the_explanation_names_the_unrecorded_votes_that_it_assumes(judge: Judge) -> None:
     result = judge(printed("0 candidate term=2; 1 start; 2 leader term=2"), servers=3)
     assert result.explanation == ("server 2 can have won term 2 with unrecorded votes from {1}",)
 
 
-def test_the_first_event_is_found_far_from_its_evidence(judge: Judge) -> None:
+def test_a_violation_is_reported_at_the_line_that_proves_it_even_much_later(judge: Judge) -> None:
     idle = "2 commit index=0; " * 3100
     lines = printed(f"0 candidate term=2; 2 leader term=2; {idle}1 candidate term=2")
     result = judge([*lines, *printed("1 follower term=1")], servers=3)
     assert (result.rule, result.line) == ("leader_has_quorum", len(lines))
 
 
-def test_a_search_without_steps_gives_up(judge: Judge, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_verdict_is_unknown_if_the_search_reaches_its_step_limit(
+    judge: Judge, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(StepLimit, "BASE", 0)
     assert judge(printed("0 leader term=2"), servers=3).verdict == "unknown"
 
 
-def test_ignored_members_are_refused_once_the_node_acts_on_them(judge: Judge) -> None:
+def test_a_node_that_ignores_a_snapshots_members_is_caught_when_it_runs_for_election(
+    judge: Judge,
+) -> None:
     protocol = el.RaftLog(3, mutations=["install_ignores_members"], snapshot_threshold=1)
     cluster = el.Cluster(protocol, seed=1, initial_leader=1)
     cluster.settle()
@@ -167,12 +171,14 @@ def test_mixed_clusters_and_missing_members_are_pointed_out(judge: Judge) -> Non
         judge(2 * list(el.Cluster(el.Raft(3), seed=1).trace.file_lines()))
 
 
-def test_the_page_lists_every_rule() -> None:
+def test_the_docs_list_every_conformance_rule() -> None:
     table = PAGE.split("## The rules")[1].split("## The method")[0]
     assert re.findall(r"^\| \**`(\w+)`", table, re.M) == list(RULES)
 
 
-def test_the_verdict_depends_on_the_engines_raft(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_vote_rule_is_taken_from_the_engines_raft_implementation(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(spec, "_grants", spec._grants.__wrapped__)
     monkeypatch.setattr(
         spec, "RaftLog", lambda n, **more: el.RaftLog(n, mutations=["double_vote"], **more)
@@ -180,7 +186,7 @@ def test_the_verdict_depends_on_the_engines_raft(monkeypatch: pytest.MonkeyPatch
     assert el.conform(TRACES / "double_vote.ndjson.gz").verdict == "valid"
 
 
-def test_a_vote_may_be_lost_until_it_arrives(judge: Judge) -> None:
+def test_forgetting_a_vote_is_a_violation_only_if_the_vote_is_delivered(judge: Judge) -> None:
     lines = lines_of(EXAMPLE)
     queued, arrival, restart = lines[:106], lines[106], lines[114:117]
     assert judge([*queued, *restart], missing="nothing").verdict == "valid"
@@ -207,7 +213,7 @@ def test_a_wrong_field_is_refused(judge: Judge, marks: str, old: str, new: str, 
     assert (result.rule, result.event) == (rule, event)
 
 
-def test_a_node_that_lost_its_disk_may_stay_silent() -> None:
+def test_a_run_with_a_lost_disk_is_valid_but_one_with_an_edited_state_is_unknown() -> None:
     cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
     cluster.run(until=100)
     cluster.crash(1, restart_after_ms=10, lose_disk=True)

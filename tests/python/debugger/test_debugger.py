@@ -323,7 +323,7 @@ def patched(before: dict[str, Any], change: dict[str, Any]) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("protocol", [*ENGINE, el.ZkRecipe, el.EtcdRecipe])
-def test_the_file_has_every_state_and_the_trace_itself(protocol: Any, tmp_path: Path) -> None:
+def test_the_html_export_contains_every_state_and_the_trace(protocol: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(protocol(nodes=3), seed=3)
     cluster.run(max_events=150)
     cluster.crash("leader")

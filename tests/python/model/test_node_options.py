@@ -111,7 +111,7 @@ def test_some_options_change_only_while_the_node_is_down(change: dict[str, Any])
     assert cluster.node(2).options == change
 
 
-def test_a_service_has_options_by_name() -> None:
+def test_options_can_be_given_to_a_service_by_its_name() -> None:
     short = {"lease manager": {"lease_ttl_ms": 200}}
     lease = el.Lease(2, lease_ttl_ms=5000, renew_interval_ms=50)
     cluster = el.Cluster(lease, options=short, initial_leader=1, seed=1)
@@ -159,7 +159,7 @@ class Alarm(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_a_protocol_in_python_takes_the_arguments_of_its_constructor() -> None:
+def test_node_options_of_a_python_protocol_are_its_constructor_arguments() -> None:
     cluster = el.Cluster(Alarm(3, wait_ms=20), options={2: {"wait_ms": 30}})
     cluster.set_options(3, wait_ms=40)
     cluster.settle()
@@ -180,7 +180,7 @@ def test_nodes_with_the_same_timeout_seed_draw_the_same_timeouts(policy: str) ->
     assert trials.column("censored").all()
 
 
-def test_a_worker_that_does_not_stop_needs_fencing() -> None:
+def test_only_fencing_stops_the_writes_of_a_worker_that_outlives_its_lease() -> None:
     def writes(**settings: Any) -> tuple[int, int]:
         resource = el.Resource(**settings)
         cluster = el.Cluster(el.Lease(2), resource=resource, initial_leader=1, seed=1)

@@ -105,7 +105,7 @@ def test_a_leader_that_crashes_at_a_random_time_is_replaced(python: Any, seed: i
     assert cluster.violations == []
 
 
-def test_lost_disk_reaches_the_protocol() -> None:
+def test_a_restart_with_a_lost_disk_resets_a_python_protocols_disk() -> None:
     cluster = settled(PythonRaft(3))
     cluster.crash(1)
     assert cluster.node(1).durable["current_term"] == 1
@@ -118,7 +118,7 @@ def test_lost_disk_reaches_the_protocol() -> None:
 
 
 @pytest.mark.parametrize("make", [PythonBully, PythonRaft])
-def test_history_works_as_for_built_in_protocols(make: Any, tmp_path: Path) -> None:
+def test_seek_fork_and_replay_work_for_a_python_protocol(make: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(make(3), seed=2, network=el.Network(loss_probability=0.1))
     states = [whole_state(cluster)]
     rng = random.Random(2)
@@ -148,7 +148,9 @@ def test_history_works_as_for_built_in_protocols(make: Any, tmp_path: Path) -> N
 @pytest.mark.parametrize(
     "protocol", [None, PythonBully(4), PythonRaft(3), el.Bully(3), "pythonbully", 3]
 )
-def test_file_of_a_python_protocol_needs_that_protocol(protocol: Any, tmp_path: Path) -> None:
+def test_loading_a_trace_of_a_python_protocol_requires_that_protocol(
+    protocol: Any, tmp_path: Path
+) -> None:
     cluster = settled(PythonBully(3))
     cluster.trace.save(tmp_path / "run.jsonl")
     with pytest.raises(el.types.TraceError, match="'pythonbully' written in Python with 3 nodes"):
@@ -337,7 +339,7 @@ class Register(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_command_reaches_its_handler_and_a_replay(tmp_path: Path) -> None:
+def test_a_command_reaches_its_handler_and_is_replayed(tmp_path: Path) -> None:
     cluster = el.Cluster(
         Register(3), seed=1, actions=[el.actions.at(50, el.actions.command(3, "Forget"))]
     )
@@ -553,7 +555,7 @@ DRIVES: dict[str, Callable[[el.Cluster], Any]] = {
 
 
 @pytest.mark.parametrize("drive", DRIVES)
-def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
+def test_a_handlers_exception_propagates_and_the_cluster_keeps_its_state(drive: str) -> None:
     protocol = Fragile(3, raise_error)
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(37)
@@ -721,7 +723,7 @@ def test_a_view_may_give_none_as_the_leader() -> None:
     assert cluster.step().leader == 0  # type: ignore[union-attr]
 
 
-def test_protocol_without_a_view_says_so() -> None:
+def test_a_protocol_without_a_view_method_raises_not_implemented_error() -> None:
     with pytest.raises(NotImplementedError):
         el.Cluster(el.UserProtocol(3), seed=1).step()
 

@@ -80,7 +80,7 @@ def test_an_exhibit_without_its_flag_passes_within_the_same_bounds(name: str) ->
 
 @pytest.mark.slow
 @EVERY
-def test_the_flag_changes_the_run(name: str) -> None:
+def test_an_exhibit_fails_with_its_flag_and_runs_differently_without_it(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     run, beside = shown(name).run, shown(name).beside()
     broken = broken_steps(exhibit, run)
@@ -93,7 +93,7 @@ def test_the_flag_changes_the_run(name: str) -> None:
 
 
 @EVERY
-def test_the_flag_is_harmless_in_the_setting_that_hides_it(name: str) -> None:
+def test_an_exhibit_passes_the_check_in_the_setting_that_hides_its_bug(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     assert (exhibit.hidden is None) == (exhibit.hides == "")
     if exhibit.hidden is not None:

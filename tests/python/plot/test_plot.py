@@ -209,7 +209,7 @@ def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
         cluster.step()
 
 
-def test_a_space_time_diagram_says_what_it_shows() -> None:
+def test_a_space_time_diagram_has_axis_labels_a_caption_and_a_legend() -> None:
     trace = failover().trace
     ax = trace.plot()
     render(ax)
@@ -481,7 +481,7 @@ def test_split_brain_is_marked_as_long_as_it_lasts() -> None:
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
-def test_split_brain_spans_add_up_to_the_measure(protocol: Any, seed: int) -> None:
+def test_split_brain_spans_add_up_to_the_split_brain_metric(protocol: Any, seed: int) -> None:
     cluster = random_faults(protocol, seed)
     spans = timeline.split_brain_spans(cluster.trace)
     measured = cluster.metrics["split_brain_ms"]
@@ -588,7 +588,7 @@ def test_clusters_of_any_size_can_be_plotted(nodes: int) -> None:
 # --- distributions --------------------------------------------------------------------------------
 
 
-def test_the_curve_is_the_share_of_runs_at_or_below() -> None:
+def test_the_ecdf_plot_shows_the_share_of_runs_at_or_below_each_value() -> None:
     values = np.array([30.0, 10.0, np.nan, 20.0, 20.0, np.nan, 50.0, 5.0])
     ax = plot.plot_ecdf(values, quantity="downtime")
     render(ax)
@@ -603,7 +603,7 @@ def test_the_curve_is_the_share_of_runs_at_or_below() -> None:
     assert ax.get_title(loc="left") == "The median downtime is 25 ms"  # "never" counts as longest
 
 
-def test_the_band_is_that_of_dvoretzky_kiefer_and_wolfowitz() -> None:
+def test_the_ecdf_confidence_band_matches_the_dvoretzky_kiefer_wolfowitz_bound() -> None:
     values = np.arange(1.0, 101.0)
     ax = plot.plot_ecdf([values, 2 * values], labels=["a", "b"], confidence=0.95)
     render(ax)
@@ -852,7 +852,7 @@ def test_a_notebook_omits_an_unreadable_image() -> None:
     assert "<img" not in large.trace._repr_html_()
 
 
-def test_font_safe_text_keeps_what_the_font_has() -> None:
+def test_plain_text_keeps_printable_characters_and_escapes_the_others() -> None:
     assert style.plain("nœud 1 → 2, Ω") == "nœud 1 → 2, Ω"
     assert style.plain("a\nb\x00") == "a\\nb\\x00"
     assert style.plain("\ud800") == "\\ud800"

@@ -38,7 +38,7 @@ def assert_shows(ax: Any, cluster: el.Cluster) -> None:
 
 
 @pytest.mark.parametrize("protocol", [el.RaftLog, el.Zab, el.MultiPaxos, el.Viewstamped])
-def test_colour_is_the_term_and_solid_is_committed(protocol: Any) -> None:
+def test_log_entries_are_coloured_by_term_and_filled_when_committed(protocol: Any) -> None:
     cluster = started(protocol(3))
     command = next(c for c in cluster.protocol.about["commands"] if c["fields"])
     fields = {field["name"]: 7 for field in command["fields"]}

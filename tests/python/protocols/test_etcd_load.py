@@ -24,7 +24,9 @@ def test_a_stalled_leader_is_replaced_only_in_the_expected_cases(
 
 
 @pytest.mark.parametrize(("crash_ms", "kept"), [(9, 0), (19, 1), (21, 3), (31, 4)])
-def test_writes_join_a_queued_write_but_not_a_running_one(crash_ms: int, kept: int) -> None:
+def test_disk_writes_are_batched_with_a_queued_write_but_not_one_in_progress(
+    crash_ms: int, kept: int
+) -> None:
     cluster = el.Cluster(el.RaftLog(3), initial_leader=1, write_mode="pipelined", seed=1)
     cluster.settle()
     cluster.set_disk(1, 10)

@@ -1,7 +1,7 @@
 """The situations in the test scripts of go.etcd.io/raft v3.7.0, replayed against RaftLog.
 
-Each test is named after its script. "Differs" marks an outcome that is not etcd's, and gives the
-number of the difference in docs/validation/etcd_scripts.md.
+Each test is named test_<script>__<claim>. "Differs" marks an outcome that is not etcd's, and gives
+the number of the difference in docs/validation/etcd_scripts.md.
 """
 
 from __future__ import annotations
@@ -97,17 +97,18 @@ def with_leader(nodes: int = 3, **options: Any) -> Group:
     return group
 
 
-def test_the_page_lists_every_replayed_script() -> None:
+def test_every_script_listed_in_the_docs_has_a_test() -> None:
     page = (ROOT / "docs/validation/etcd_scripts.md").read_text(encoding="utf-8")
     listed = re.findall(r"^\| `(\w+)`", page, re.M)
     assert len(set(listed)) == 28
-    assert [name for name in listed if f"test_{name}" not in globals()] == []
+    tested = {name.partition("__")[0] for name in globals()}
+    assert [name for name in listed if f"test_{name}" not in tested] == []
 
 
 # --- elections ------------------------------------------------------------------------------------
 
 
-def test_single_node() -> None:
+def test_single_node__a_single_node_elects_itself_and_commits_its_no_op() -> None:
     g = started(el.RaftLog(1))
     g.campaign(1)
     assert (g.leader, g.labels(1), g.each("commit_index")) == (1, ["no-op"], [0])
@@ -115,7 +116,7 @@ def test_single_node() -> None:
     assert g.each("commit_index") == [1]
 
 
-def test_campaign() -> None:
+def test_campaign__a_candidate_wins_every_vote_and_commits_its_no_op() -> None:
     g = started(el.RaftLog(3))
     g.campaign(1)
     g.exchange()
@@ -125,7 +126,7 @@ def test_campaign() -> None:
     assert g.each("commit_index") == [1, 1, 1]
 
 
-def test_campaign_learner_must_vote() -> None:
+def test_campaign_learner_must_vote__a_learner_votes_before_it_learns_of_its_promotion() -> None:
     g = with_leader(non_voters=[3])
     g.command(1, "AddVoter", member=3)
     g.exchange(1, 2)
@@ -138,7 +139,7 @@ def test_campaign_learner_must_vote() -> None:
     assert (g.leader, g.labels(3)) == (2, ["no-op", "{1,2,3}", "no-op"])
 
 
-def test_checkquorum() -> None:
+def test_checkquorum__a_leader_steps_down_when_no_quorum_answers() -> None:
     g = with_leader(check_quorum=True, pre_vote=False)
     g.campaign(2)
     g.exchange()
@@ -156,7 +157,7 @@ def test_checkquorum() -> None:
     assert (g.leader, g.each("current_term")) == (2, [3, 3, 3])
 
 
-def test_prevote() -> None:
+def test_prevote__a_node_with_a_stale_log_is_refused_and_no_term_changes() -> None:
     g = with_leader(pre_vote=True, election_timeout_ms=(150, 10**6))
     g.propose(7)
     g.exchange(2)
@@ -173,7 +174,7 @@ def test_prevote() -> None:
     assert g.each("current_term") == [2, 2, 2]
 
 
-def test_prevote_checkquorum() -> None:
+def test_prevote_checkquorum__nodes_that_hear_a_leader_refuse_a_pre_vote() -> None:
     g = with_leader(check_quorum=True, pre_vote=True)
     for loser, winner, term in ((2, 3, 2), (1, 2, 3)):
         g.campaign(loser)
@@ -185,7 +186,7 @@ def test_prevote_checkquorum() -> None:
         assert g.each("current_term") == [term] * 3
 
 
-def test_forget_leader() -> None:
+def test_forget_leader__forgetting_the_leader_changes_no_term() -> None:
     g = with_leader(4, non_voters=[4])
     g.forget_leader(2)
     g.forget_leader(4)
@@ -197,7 +198,7 @@ def test_forget_leader() -> None:
     assert (g.each("leader"), g.each("current_term")) == ([2] * 4, [3] * 4)
 
 
-def test_forget_leader_prevote_checkquorum() -> None:
+def test_forget_leader_prevote_checkquorum__forgetting_the_leader_allows_a_pre_vote() -> None:
     g = with_leader(check_quorum=True, pre_vote=True)
     g.campaign(3)
     g.exchange()
@@ -215,7 +216,7 @@ def test_forget_leader_prevote_checkquorum() -> None:
     assert (g.leader, g.each("current_term")) == (3, [2, 2, 2])
 
 
-def test_forget_leader_read_only_lease_based() -> None:
+def test_forget_leader_read_only_lease_based__lease_reads_forbid_forgetting_the_leader() -> None:
     g = with_leader(reads="lease")
     with pytest.raises(ValueError, match="ForgetLeader"):  # Differs (12)
         g.command(2, "ForgetLeader")
@@ -227,7 +228,7 @@ def test_forget_leader_read_only_lease_based() -> None:
 # --- replication ----------------------------------------------------------------------------------
 
 
-def test_probe_and_replicate() -> None:
+def test_probe_and_replicate__a_new_leader_repairs_six_divergent_logs() -> None:
     logs = ["1114455666", "111445566", "1114", "11144556666", "111445567777", "1114444"]
     terms = [list(map(int, log)) for log in [*logs, "11122233333"]]
     g = started(el.RaftLog(7, logs=terms, terms=[7] * 7))
@@ -247,7 +248,7 @@ def test_probe_and_replicate() -> None:
     assert probes == {2: [10, 9], 3: [10, 4], 4: [10], 5: [10, 8]}
 
 
-def test_lagging_commit() -> None:
+def test_lagging_commit__a_heartbeat_updates_a_followers_commit_index() -> None:
     g = with_leader()
     g.propose(7, 8)
     g.exchange(3)
@@ -259,7 +260,7 @@ def test_lagging_commit() -> None:
     assert g.node(3)["commit_index"] == 3  # Differs (3): etcd needs another round trip
 
 
-def test_heartbeat_resp_recovers_from_probing() -> None:
+def test_heartbeat_resp_recovers_from_probing__replication_resumes_after_a_heartbeat() -> None:
     g = with_leader()
     g.isolate(2)
     g.heartbeat()
@@ -271,7 +272,7 @@ def test_heartbeat_resp_recovers_from_probing() -> None:
     assert g.matches() == [3, 3, 3]
 
 
-def test_replicate_pause() -> None:
+def test_replicate_pause__a_heartbeat_resumes_replication_after_lost_appends() -> None:
     g = with_leader(max_entries=3)
     g.propose(1, 2, 3)
     assert [len(p.fields["entries"]) for p in g.in_flight(3)] == [1, 2, 3]  # Differs (3)
@@ -284,7 +285,7 @@ def test_replicate_pause() -> None:
     assert g.matches() == g.each("commit_index") == [7, 7, 7]
 
 
-def test_async_storage_writes() -> None:
+def test_async_storage_writes__each_entry_commits_only_after_its_disk_writes() -> None:
     g = with_leader()
     for node in (1, 2, 3):
         g.set_disk(node, 10)
@@ -297,7 +298,7 @@ def test_async_storage_writes() -> None:
     assert (g.matches(), g.violations) == ([5, 5, 5], [])
 
 
-def test_async_storage_writes_append_aba_race() -> None:
+def test_async_storage_writes_append_aba_race__overwritten_entries_are_not_acknowledged() -> None:
     g = started(el.RaftLog(7))
     g.elect(2)
     g.set_disk(1, 10)
@@ -324,7 +325,7 @@ def test_async_storage_writes_append_aba_race() -> None:
 # --- snapshots ------------------------------------------------------------------------------------
 
 
-def test_slow_follower_after_compaction() -> None:
+def test_slow_follower_after_compaction__the_follower_catches_up_from_a_snapshot() -> None:
     g = with_leader(max_entries=2)
     g.propose(1, 2, 3)
     g.exchange()
@@ -352,13 +353,13 @@ def snapshot_in_flight() -> Group:
     return g
 
 
-def test_snapshot_succeed_via_app_resp() -> None:
+def test_snapshot_succeed_via_app_resp__an_installed_snapshot_advances_the_match_index() -> None:
     g = snapshot_in_flight()
     g.exchange()
     assert (g.matches(), g.each("snapshot_index")) == ([1, 1, 1], [1, 0, 1])
 
 
-def test_snapshot_succeed_via_app_resp_behind() -> None:
+def test_snapshot_succeed_via_app_resp_behind__the_follower_also_gets_later_entries() -> None:
     g = snapshot_in_flight()
     g.propose(7)
     g.exchange(1, 2)
@@ -380,7 +381,7 @@ def alone(nodes: int, **options: Any) -> Group:
     return g
 
 
-def test_confchange_v1_add_single() -> None:
+def test_confchange_v1_add_single__a_new_voter_first_catches_up_as_a_learner() -> None:
     g = alone(2)
     g.command(1, "AddVoter", member=2)
     g.exchange()
@@ -388,7 +389,7 @@ def test_confchange_v1_add_single() -> None:
     assert (g.outcomes(), g.node(2)["snapshot_index"]) == (["applied"], 1)
 
 
-def test_confchange_v2_add_single_auto() -> None:
+def test_confchange_v2_add_single_auto__the_change_commits_only_with_the_new_voter() -> None:
     g = alone(2, mutations={"no_catch_up"})
     g.command(1, "AddVoter", member=2)
     g.exchange(1)
@@ -397,14 +398,14 @@ def test_confchange_v2_add_single_auto() -> None:
     assert (g.labels(2), g.outcomes()) == (["no-op", "{1,2}"], ["applied"])
 
 
-def test_confchange_v2_add_double_implicit() -> None:
+def test_confchange_v2_add_double_implicit__the_joint_configuration_ends_automatically() -> None:
     g = alone(2)
     g.command(1, "ChangeVoters", voters=[1, 2])
     g.exchange()
     assert g.labels(2) == ["no-op", "{1}+{2}", "{1}&{1,2}", "{1,2}"]
 
 
-def test_confchange_v2_add_double_auto() -> None:
+def test_confchange_v2_add_double_auto__two_voters_join_and_leave_by_joint_consensus() -> None:
     g = alone(3)
     g.command(1, "ChangeVoters", voters=[1, 2, 3])
     g.exchange(1, 2)
@@ -421,7 +422,7 @@ def test_confchange_v2_add_double_auto() -> None:
     assert g.each("commit_index") == [8, 8, 8]
 
 
-def test_confchange_v2_add_single_explicit() -> None:
+def test_confchange_v2_add_single_explicit__a_change_is_refused_in_a_joint_configuration() -> None:
     g = alone(5)
     g.command(1, "ChangeVoters", voters=[1, 2])
     g.exchange(until=lambda: "&" in g.labels(1)[-1])
@@ -432,7 +433,7 @@ def test_confchange_v2_add_single_explicit() -> None:
     assert g.labels(1)[2:] == ["{1}&{1,2}", "{1,2}"]  # Differs (7, 8)
 
 
-def test_confchange_disable_validation() -> None:
+def test_confchange_disable_validation__a_second_pending_change_is_still_refused() -> None:
     g = alone(3)
     g.propose(7)
     g.command(1, "AddLearner", member=2)
@@ -456,7 +457,7 @@ def leader_removed(**options: Any) -> Group:
     return g
 
 
-def test_confchange_v1_remove_leader() -> None:
+def test_confchange_v1_remove_leader__a_removed_leader_that_stays_keeps_committing() -> None:
     g = leader_removed(mutations={"removed_leader_stays"})  # Differs (9)
     g.heartbeat()
     assert (g.each("leader"), g.each("commit_index")) == ([1, 1, 1], [4, 4, 4])
@@ -465,7 +466,7 @@ def test_confchange_v1_remove_leader() -> None:
     assert g.outcomes() == ["applied"] * 4  # Differs (9): etcd drops the last one
 
 
-def test_confchange_v1_remove_leader_stepdown() -> None:
+def test_confchange_v1_remove_leader_stepdown__a_removed_leader_cannot_run_again() -> None:
     g = leader_removed()
     g.command(1, "Propose", value=9)
     assert g.outcomes() == ["applied", "unknown", "unknown", "not leader"]
@@ -474,7 +475,7 @@ def test_confchange_v1_remove_leader_stepdown() -> None:
     assert [e.label for e in g.logs[3] if e.committed] == ["no-op", "{2,3}", "7", "8", "no-op"]
 
 
-def test_confchange_v2_replace_leader() -> None:
+def test_confchange_v2_replace_leader__leadership_moves_to_the_new_voter() -> None:
     g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])
     g.exchange(until=lambda: "&" in g.labels(1)[-1])
@@ -486,7 +487,7 @@ def test_confchange_v2_replace_leader() -> None:
     assert last == [(1, "{1,2,3}&{2,3,4}"), (2, "no-op"), (2, "{2,3,4}")]
 
 
-def test_confchange_v2_replace_leader_stepdown() -> None:
+def test_confchange_v2_replace_leader_stepdown__another_voter_is_elected() -> None:
     g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])
     g.command(4, "ChangeVoters", voters=[2, 3, 4])

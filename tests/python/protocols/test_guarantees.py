@@ -54,7 +54,7 @@ def test_each_guarantee_names_an_existing_test() -> None:
     assert not [test for test in tests if not any(name.startswith(test) for name in names)]
 
 
-def test_each_page_is_listed() -> None:
+def test_the_guarantees_file_has_a_section_for_each_protocol_page() -> None:
     assert sorted(GUARANTEES) == [page.stem for page in PAGES]
 
 

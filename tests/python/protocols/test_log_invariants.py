@@ -129,7 +129,7 @@ def test_the_checker_and_the_simulator_check_the_same_invariants(name: str, work
 
 
 @each_protocol
-def test_a_stale_leader_need_not_have_later_commits(name: str) -> None:
+def test_a_deposed_leader_that_lacks_later_commits_violates_no_invariant(name: str) -> None:
     cluster = after_a_commit(name)
     cluster.pause(1)
     cluster.heal()
@@ -164,7 +164,7 @@ def test_an_entry_in_a_snapshot_is_still_checked() -> None:
     assert "state_machine_safety" in broken(cluster)
 
 
-def test_multi_paxos_repeats_lost_replies() -> None:
+def test_multi_paxos_commits_a_value_although_a_reply_is_lost() -> None:
     cluster = after_a_commit("multi_paxos")
     cluster.cut(2, 1)
     cluster.command(1, "Propose", value=72)

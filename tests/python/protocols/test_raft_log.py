@@ -42,7 +42,7 @@ def test_every_request_has_an_outcome(then: el.actions.Action, expected: list[st
     assert cluster.trace.answers()[["value", "entry"]].iloc[3].tolist() == [-7, 2]
 
 
-def test_answers_need_a_run_with_a_log() -> None:
+def test_trace_answers_is_refused_for_a_protocol_other_than_raft_log() -> None:
     assert outcomes(warm(1)) == []
     with pytest.raises(ValueError, match="must be 'raft_log'"):
         el.Cluster(el.Raft(3), seed=1).trace.answers()
@@ -100,7 +100,7 @@ def test_symmetry_and_stale_messages_shrink_the_search() -> None:
 
 
 @pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
-def test_a_late_reply_does_not_end_the_vote_withholding_behind_a_lease(raft: Any) -> None:
+def test_a_node_withholds_its_vote_for_a_read_lease_even_after_a_late_vote_reply(raft: Any) -> None:
     cluster = el.Cluster(raft(3, reads="lease"), seed=1)
     cluster.settle()
     for node in (1, 2):
@@ -162,7 +162,7 @@ def test_the_checker_finds_endless_elections() -> None:
     assert result.shift > 0
 
 
-def test_the_terms_of_entries_shift_with_all_others() -> None:
+def test_the_checkers_epoch_bound_counts_from_the_oldest_log_entry() -> None:
     def has_committed(state: Any) -> bool:
         return bool(state.nodes[0]["log"][-1]["committed"])
 

@@ -55,7 +55,7 @@ CHAIN = ([([2], [3])], 2, 0)
         (CHAIN, {"leader_stickiness": True}, True, True),
     ],
 )
-def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
+def test_partial_networks_give_the_expected_leader_changes_and_acknowledged_share(
     network: Any, options: dict[str, Any], stable: bool, of_use: bool | None
 ) -> None:
     links, leader, down = network
@@ -67,7 +67,7 @@ def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
         assert (share > 0.9) if of_use else (share < 0.05)
 
 
-def test_the_final_state_does_not_reveal_a_deadlock() -> None:
+def test_a_deadlocked_run_still_ends_with_a_leader() -> None:
     """A deadlocked run ends with a leader, just as a healthy one does."""
     links, leader, down = DEADLOCK
     for options in (PREVOTE, BOTH):
@@ -97,7 +97,7 @@ def test_acknowledged_spans_match_a_hand_calculation() -> None:
     np.testing.assert_allclose(of_1["to_ms"] - of_1["from_ms"], 20)
 
 
-def test_two_acknowledged_leaders_count_once_in_the_share() -> None:
+def test_the_acknowledged_share_counts_overlapping_leaders_once() -> None:
     cluster = run_with_cuts(*CHAIN)
     spans = cluster.trace.acknowledged()
     assert (spans["to_ms"] - spans["from_ms"]).sum() > END_MS
@@ -108,7 +108,7 @@ def test_two_acknowledged_leaders_count_once_in_the_share() -> None:
     assert cluster.trace.acknowledged_share() == pytest.approx(covered.mean(), abs=0.01)
 
 
-def test_acknowledged_counts_voters_only_and_refuses_what_it_cannot_judge() -> None:
+def test_trace_acknowledged_counts_only_voters_and_refuses_bad_arguments() -> None:
     options = {"non_voters": [4, 5]}
     cluster = el.Cluster(el.Raft(nodes=5, **options), seed=1, initial_leader=1)
     cluster.run(until=10)
@@ -138,7 +138,7 @@ def test_acknowledged_counts_voters_only_and_refuses_what_it_cannot_judge() -> N
         (el.Quorum.weighted([5, 1, 1, 1, 1]), [], 1.0),  # a quorum by itself
     ],
 )
-def test_acknowledged_uses_the_runs_quorum(
+def test_trace_acknowledged_uses_the_configured_quorum(
     quorum: el.Quorum, beside: list[int], share: float
 ) -> None:
     cluster = el.Cluster(el.Raft(nodes=5, quorum=quorum), seed=1, initial_leader=1)
@@ -177,7 +177,7 @@ def test_a_workload_does_not_change_when_leaders_are_acknowledged() -> None:
     assert shares[1] == pytest.approx(shares[0], abs=0.1)
 
 
-def test_quorums_are_values() -> None:
+def test_quorum_objects_become_plain_options_and_invalid_ones_are_refused() -> None:
     assert el.Raft(nodes=3, quorum=el.Quorum.majority()) == el.Raft(nodes=3)
     grid = el.Raft(nodes=6, quorum=el.Quorum.grid(2, 3)).options["quorum"]
     assert len(grid["sets"]) == 6
@@ -212,7 +212,7 @@ def test_an_unsafe_quorum_gives_a_detected_second_leader_in_one_term() -> None:
 
 
 @pytest.mark.parametrize("name", list(el.presets))
-def test_presets_run_or_say_what_is_missing(name: str) -> None:
+def test_each_preset_replaces_a_crashed_leader_or_names_its_missing_protocol(name: str) -> None:
     preset = el.presets[name]
     assert preset.source
     assert preset.system
@@ -291,7 +291,7 @@ def test_nodes_can_start_with_a_term_on_disk() -> None:
     assert leader.epoch >= 4
 
 
-def test_state_reductions_make_no_assumption_that_a_mutation_breaks() -> None:
+def test_state_reductions_are_not_applied_to_mutations_that_make_them_unsound() -> None:
     buggy = el.Raft(3, mutations={"double_vote"})
     bounds = el.checker.Bounds(epoch=1, copies=1, depth=8)
     whole = el.check(buggy, [], bounds=bounds)

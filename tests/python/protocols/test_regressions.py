@@ -171,7 +171,7 @@ def test_a_node_that_swim_declared_dead_rejoins() -> None:
     assert cluster.run_until_leader(2000, agreed=True)
 
 
-def test_a_late_invitation_strands_nobody() -> None:
+def test_invitation_agrees_on_a_leader_despite_a_late_duplicate_invite() -> None:
     cluster = el.Cluster(el.Invitation(2), seed=1)
     cluster.run(until=lambda c: any(p.message_kind == "Invite" for p in c.pending), max_events=1000)
     invite = next(p for p in cluster.pending if p.message_kind == "Invite")
@@ -182,7 +182,7 @@ def test_a_late_invitation_strands_nobody() -> None:
     assert cluster.node(1).leader == 2
 
 
-def test_garcia_molina_never_calls_itself() -> None:
+def test_garcia_molina_elects_after_a_higher_node_interrupts_an_election_and_crashes() -> None:
     cluster = el.Cluster(el.GarciaMolina(4), seed=1)
     cluster.crash(3)
     cluster.crash(4)
@@ -301,7 +301,7 @@ def test_a_ring_with_few_survivors_elects(nodes: int) -> None:
 # --- found by the soak ----------------------------------------------------------------------------
 
 
-def test_a_worse_vote_cannot_silence_the_best_one() -> None:
+def test_zab_agrees_although_one_node_keeps_repeating_a_worse_vote() -> None:
     """Node 1 repeats its vote every 400 ms, and each repetition travels faster than the last."""
     cluster = el.Cluster(el.Zab(2), seed=1, actions=[el.actions.at(0, el.actions.isolate(1))])
     cluster.run(until=3000)
@@ -316,7 +316,7 @@ def test_a_worse_vote_cannot_silence_the_best_one() -> None:
 
 
 @pytest.mark.parametrize("shortest_ms", [40, 320, 400])
-def test_two_worse_votes_cannot_take_turns_to_silence_the_best_one(shortest_ms: int) -> None:
+def test_zab_agrees_although_two_nodes_take_turns_repeating_worse_votes(shortest_ms: int) -> None:
     """Node 5 hears a vote every 200 ms, which is less than it waits before it repeats its own."""
     cluster = el.Cluster(
         el.Zab(5, min_notification_interval_ms=shortest_ms),
@@ -336,7 +336,7 @@ def test_two_worse_votes_cannot_take_turns_to_silence_the_best_one(shortest_ms: 
 
 
 @pytest.mark.parametrize("detector", ["fixed", "phi"])
-def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
+def test_heartbeats_that_are_fired_early_cause_no_false_suspicion(detector: str) -> None:
     cluster = el.Cluster(el.HeartbeatElection(3, detector=detector), seed=1, initial_leader=1)
     cluster.run(until=1000)
     for _ in range(20):

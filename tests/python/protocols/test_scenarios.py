@@ -18,7 +18,7 @@ def test_every_protocol_has_scenarios() -> None:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda p: f"{p.parent.name}/{p.stem}")
-def test_scenario_holds(path: Path) -> None:
+def test_each_scenario_file_reproduces_its_recorded_output(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
     assert text.startswith("# "), "a scenario says first why it is there"
     assert _core.run_scenario(text) == text

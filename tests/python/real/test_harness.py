@@ -47,7 +47,9 @@ def test_a_missing_program_says_how_to_install_it(cluster: str, command: str) ->
     ("version", "accepted"),
     [("1.9.7", False), ("1.25.14", False), ("1.26.0", True), ("1.27rc1", True), ("2.0", True)],
 )
-def test_go_must_be_new_enough(path_folder: Path, version: str, accepted: bool) -> None:
+def test_a_go_compiler_that_is_too_old_is_refused(
+    path_folder: Path, version: str, accepted: bool
+) -> None:
     go = path_folder / "go"
     go.write_text(f"#!/bin/sh\necho go version go{version} linux/amd64\n")
     go.chmod(0o700)

@@ -83,7 +83,7 @@ def test_comparable_protocols_get_the_requested_timeouts() -> None:
         assert comparable(name, 5).nodes == 5
 
 
-def test_every_fault_really_happens() -> None:
+def test_every_fault_of_the_requirements_study_takes_effect() -> None:
     report = requirements(comparable("bully"), runs=5, seconds=50)
     assert set(report.effects) == set(FAULTS)
     assert all(count > 0 for count in report.effects.values())
@@ -111,7 +111,7 @@ def test_partitions_include_services_and_are_reproducible() -> None:
 
 
 @pytest.mark.parametrize("name", UNIQUE)
-def test_leaders_change_wherever_uniqueness_is_claimed(name: str) -> None:
+def test_the_faults_that_test_uniqueness_really_cause_leader_changes(name: str) -> None:
     """A uniqueness claim means nothing unless the faults really cause leader changes."""
     faults = ["partition", "late", "drift"]
     frame = requirements(
@@ -145,7 +145,7 @@ def test_a_pause_counts_the_instants_at_which_the_old_leader_still_acts() -> Non
     assert value["runs_with_two_leaders_at_once"] > 0.5
 
 
-def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds() -> None:
+def test_kubernetes_with_the_comparisons_timeouts_is_stable_despite_late_messages() -> None:
     def late(_: int) -> dict[str, Any]:
         tail = el.delays.hyperexponential(3, 2 * T, 0.03, min_ms=5)
         return {"network": el.Network(one_way_delay_ms=tail)}
@@ -216,7 +216,7 @@ def test_ring_orders_are_permutations(n: int) -> None:
     assert all(sorted(order) == list(range(1, n + 1)) for order in orders_to_try(n))
 
 
-def test_rings_that_assume_fifo_links_have_them() -> None:
+def test_ring_protocols_that_assume_fifo_links_are_compared_on_fifo_links() -> None:
     for name, fifo in (("peterson", True), ("franklin", True), ("chang_roberts", None)):
         assert Subject(name, None, T).network.fifo is fifo
 
@@ -233,7 +233,7 @@ def test_paxos_with_one_proposer_has_its_closed_form() -> None:
 # --- elections that happen once -------------------------------------------------------------------
 
 
-def test_protocols_that_elect_once_are_tried_in_every_fault(rings: Comparison) -> None:
+def test_protocols_that_elect_only_once_are_compared_under_every_fault(rings: Comparison) -> None:
     frame = compare(["le_lann", "paxos"], runs=20, trials=5, hours=1).to_frame()
     for name in ("le_lann", "paxos"):
         ends = frame[(frame.protocol == name) & frame.measure.str.startswith("runs_that_end_with")]
@@ -276,7 +276,7 @@ def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> No
 # --- requirements ---------------------------------------------------------------------------------
 
 
-def test_requirements_distinguish_bully_from_raft_in_a_partition() -> None:
+def test_the_requirements_report_shows_more_split_brain_in_bully_than_in_raft() -> None:
     frames = {
         cls.name: requirements(comparable(cls.name), "partition", runs=20)
         .to_frame()
@@ -295,14 +295,14 @@ def test_requirements_distinguish_bully_from_raft_in_a_partition() -> None:
         assert (frame.runs[frame.value.notna()] == 20).all()
 
 
-def test_requirements_are_the_same_in_one_thread_and_in_three() -> None:
+def test_the_requirements_report_does_not_depend_on_the_number_of_threads() -> None:
     def frame(threads: int) -> pd.DataFrame:
         return requirements(el.Ring(4), "crash", runs=8, seconds=5, threads=threads).to_frame()
 
     pd.testing.assert_frame_equal(frame(1), frame(3))
 
 
-def test_requirements_accept_custom_faults() -> None:
+def test_the_requirements_report_accepts_custom_faults() -> None:
     lossy = {
         "lossy": {"network": el.Network(loss_probability=1.0)},
         "seeded": lambda seed: {"network": el.Network(loss_probability=0.1 * (seed == 1))},
@@ -577,7 +577,7 @@ def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
     assert {f["protocol"] for f in document["figures"]} == {"raft", "chang_roberts"}
 
 
-def test_requirements_run_from_the_command_line() -> None:
+def test_the_compare_command_prints_the_requirements_report() -> None:
     printed = run(
         "compare",
         "--requirements",
@@ -612,7 +612,7 @@ def test_requirements_run_from_the_command_line() -> None:
     assert document["effects"]["crash"] > 0
 
 
-def test_requirements_under_the_users_own_faults() -> None:
+def test_the_requirements_report_uses_faults_given_on_the_command_line() -> None:
     plan = ["compare", "--requirements", "raft", "-n", "3", "--runs", "3", "--seconds", "20"]
     printed = json.loads(run(*plan, "--loss", "0.1", "--crash", "leader@5s:5s", "--json"))
     assert set(printed["effects"]) == {"plan"}

@@ -184,7 +184,7 @@ def curve() -> el.studies.DetectorCurve:
     )  # fmt: skip
 
 
-def test_the_curve_does_not_depend_on_the_number_of_threads(
+def test_the_detector_curve_does_not_depend_on_the_number_of_threads(
     curve: el.studies.DetectorCurve,
 ) -> None:
     again = el.studies.detector_curve(
@@ -207,7 +207,7 @@ def test_a_longer_timeout_trades_speed_for_accuracy(curve: el.studies.DetectorCu
         assert lines["mistakes"].iloc[0] > 50 * max(lines["mistakes"].iloc[-1], 1), detector
 
 
-def test_the_columns_of_the_curve_are_consistent(curve: el.studies.DetectorCurve) -> None:
+def test_the_columns_of_the_detector_curve_are_consistent(curve: el.studies.DetectorCurve) -> None:
     f = curve.figures
     assert (f["parameter"] == f["detector"].map(PARAMETERS)).all()
     assert (f["observed_s"] == 400).all()
@@ -265,7 +265,7 @@ def test_detection_time_without_jitter_matches_the_formula() -> None:
         ({"options": {"nonsense": 1}}, "nonsense"),
     ],
 )
-def test_the_curve_names_a_bad_argument(arguments: dict[str, object], message: str) -> None:
+def test_detector_curve_names_a_bad_argument(arguments: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):
         el.studies.detector_curve(**arguments)  # type: ignore[arg-type]
 
@@ -283,7 +283,7 @@ def test_the_engine_refuses_unknown_nodes() -> None:
 
 
 @pytest.mark.parametrize("protocol", ["swim", "omega", "bully"])
-def test_any_protocol_can_be_watched(protocol: str) -> None:
+def test_failure_detection_can_be_measured_in_other_protocols(protocol: str) -> None:
     table = _core.watch_detector(
         protocol, 3, {}, {"initial_leader": 3} if protocol == "bully" else {}, watched=3 if
         protocol == "bully" else 1, watcher=2, warm_up_ms=1000.0, observe_ms=2000.0,
@@ -327,13 +327,13 @@ def test_the_table_is_readable(curve: el.studies.DetectorCurve) -> None:
     assert "freshness_shift_ms 100" in str(curve)
 
 
-def test_default_values_are_in_order() -> None:
+def test_each_detector_has_default_parameter_values_in_ascending_order() -> None:
     assert set(DEFAULT_VALUES) == set(PARAMETERS)
     for values in DEFAULT_VALUES.values():
         assert list(values) == sorted(values)
 
 
-def test_the_command_prints_the_curve_and_refuses_bad_options(
+def test_the_detectors_command_prints_its_results_and_refuses_bad_options(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

@@ -102,7 +102,7 @@ def test_equal_timeouts_find_no_leader_within_10_s() -> None:
 
 
 @pytest.mark.slow
-def test_first_timeout_bounds_every_time(fitted: fig16.Fig16) -> None:
+def test_no_downtime_is_below_half_the_minimum_timeout(fitted: fig16.Fig16) -> None:
     """No downtime is below half the minimum timeout.
 
     A survivor's timeout starts at the last heartbeat, and at most half of it has passed when the
@@ -113,7 +113,7 @@ def test_first_timeout_bounds_every_time(fitted: fig16.Fig16) -> None:
         assert np.nanmin(times) > low / 2 * (1 - 1e-4), curve  # clocks are 55 ppm off at most
 
 
-def test_more_spread_ends_split_votes(fitted: fig16.Fig16) -> None:
+def test_mean_downtime_falls_with_more_random_or_shorter_timeouts(fitted: fig16.Fig16) -> None:
     mean = fitted.summary().set_index("curve")["mean_ms"]
     narrow = [mean[curve] for curve in fig16.TOP[:-1]]
     assert narrow == sorted(narrow, reverse=True)
@@ -121,7 +121,7 @@ def test_more_spread_ends_split_votes(fitted: fig16.Fig16) -> None:
     assert scaled == sorted(scaled)
 
 
-def test_a_curve_depends_on_neither_threads_nor_other_curves() -> None:
+def test_the_downtimes_of_one_timeout_range_depend_on_neither_threads_nor_other_ranges() -> None:
     one = fig16.run(700, 3, ["150-155", "25-50"], threads=1)
     two = fig16.run(700, 3, ["25-50", "150-155"], threads=2)
     assert set(one.curves) == set(two.curves)
@@ -133,7 +133,7 @@ def test_a_curve_depends_on_neither_threads_nor_other_curves() -> None:
     assert not np.array_equal(other.downtime_ms["25-50"], one.downtime_ms["25-50"])
 
 
-def test_experiment_is_the_published_setup() -> None:
+def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
     (point,) = fig16.run(1, curves=["100-200"]).sweep.points
     found = point.definition
     assert (found["protocol"], found["nodes"]) == ("raft", 5)
@@ -187,7 +187,7 @@ def test_summary_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
         assert line["ks"] == fig16.ks_distance(times, beside.quantiles_ms)
 
 
-def test_frame_has_every_trial(fitted: fig16.Fig16) -> None:
+def test_the_data_frame_has_a_row_for_every_trial(fitted: fig16.Fig16) -> None:
     frame = fitted.to_frame()
     assert list(frame.columns) == ["curve", "trial", "downtime_ms", "censored"]
     assert len(frame) == 10_000
@@ -285,7 +285,9 @@ def test_bad_input_is_refused(arguments: dict[str, Any], said: str) -> None:
         fig16.run(**given)
 
 
-def test_scan_finds_the_best_constant_first(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_scan_of_constant_delays_lists_the_best_fit_first(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(fig16, "TOP", ("150-150", "150-300"))  # one curve is enough here
     table = fig16_scan.scan_constant(30)
     assert (np.diff(table["worst"]) >= 0).all()

@@ -58,7 +58,7 @@ def test_no_agreement_in_time_is_a_failure() -> None:
     assert "no agreement within the time" in found.failures[0].scenario
 
 
-def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
+def test_the_soak_lets_a_zab_node_stay_apart_only_if_its_epoch_is_above_the_leaders() -> None:
     limited = GUARANTEES["zab"].known_limit
     assert limited is not None
     for epoch in (0, 1, 2):

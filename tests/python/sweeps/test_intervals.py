@@ -82,7 +82,9 @@ def test_bounded_mean_handles_values_at_a_bound() -> None:
 
 
 @pytest.mark.parametrize(("a", "b"), [(0.5, 2.0), (2.0, 5.0), (5.0, 1.0)])
-def test_bounded_mean_covers_the_truth(a: float, b: float) -> None:
+def test_bounded_mean_interval_contains_the_true_mean_in_95_percent_of_samples(
+    a: float, b: float
+) -> None:
     rng = np.random.default_rng(4)
     hits = 0
     for _ in range(1000):
@@ -132,7 +134,7 @@ def test_count_interval_matches_the_published_table(count: int, low: float, high
 
 
 @pytest.mark.parametrize("count", [0, 1, 7, 29])
-def test_count_has_two_and_a_half_percent_beyond_each_end(count: int) -> None:
+def test_count_interval_leaves_two_and_a_half_percent_in_each_tail(count: int) -> None:
     def at_most(k: int, mean: float) -> float:
         return math.fsum(math.exp(-mean) * mean**i / math.factorial(i) for i in range(k + 1))
 
@@ -151,7 +153,7 @@ def test_rate_of_few_events_is_the_count_interval_over_the_total_time() -> None:
     assert intervals.of_rate([100], 2.0) == pytest.approx((81.364 / 2, 121.627 / 2), abs=1e-3)
 
 
-def test_rate_of_bursts_is_wider_than_of_single_events() -> None:
+def test_rate_interval_is_wider_for_bursts_than_for_evenly_spread_events() -> None:
     single, bursts = np.full(40, 10), np.tile([0, 0, 0, 40], 10)
     assert intervals.of_rate(single, 1.0) == (10.0, 10.0)
     low, high = intervals.of_rate(bursts, 1.0)
@@ -160,7 +162,9 @@ def test_rate_of_bursts_is_wider_than_of_single_events() -> None:
 
 
 @pytest.mark.parametrize("mean", [0.01, 0.1, 1.0, 20.0])
-def test_rate_covers_the_truth(mean: float) -> None:
+def test_rate_interval_contains_the_true_rate_in_at_least_93_percent_of_samples(
+    mean: float,
+) -> None:
     rng = np.random.default_rng(5)
     found = [intervals.of_rate(rng.poisson(mean, 60), 1.0) for _ in range(1000)]
     hits = sum(low <= mean <= high for low, high in found)
@@ -168,7 +172,7 @@ def test_rate_covers_the_truth(mean: float) -> None:
     assert all(low >= 0 for low, _ in found)
 
 
-def test_ratio_over_a_constant_is_a_mean() -> None:
+def test_ratio_interval_with_a_constant_denominator_is_a_scaled_mean_interval() -> None:
     above = [1.0, 4.0, 2.0, 2.5]
     low, high = intervals.of_mean(above)
     assert intervals.of_ratio(above, [2.0] * 4) == pytest.approx((low / 2, high / 2))
@@ -181,7 +185,7 @@ def test_ratio_matches_a_hand_calculation() -> None:
     assert found == pytest.approx((1.5 - half, 1.5 + half))
 
 
-def test_ratio_covers_the_truth() -> None:
+def test_ratio_interval_contains_the_true_ratio_in_95_percent_of_samples() -> None:
     rng = np.random.default_rng(8)
     hits = 0
     for _ in range(1000):

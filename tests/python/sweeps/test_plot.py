@@ -141,7 +141,7 @@ def test_trials_of_pooled_points_are_combined() -> None:
 
 
 @pytest.mark.slow
-def test_map_has_a_cell_for_every_pair(result: el.sweeps.Sweep) -> None:
+def test_the_heat_map_has_a_cell_for_every_pair_of_values(result: el.sweeps.Sweep) -> None:
     ax = result.plot_heatmap("nodes", "election_timeout_ms", "agreed_ms", "median")
     values = ax.images[0].get_array()
     assert values.shape == (2, 3)

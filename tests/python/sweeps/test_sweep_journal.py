@@ -199,7 +199,7 @@ def test_adaptive_sweep_resumes_to_the_same_number_of_trials(tmp_path: Path) -> 
     assert run(save=path, resume=True).digest == run().digest
 
 
-def test_damage_and_other_sweeps_are_refused(journal: Path) -> None:
+def test_a_damaged_journal_or_one_of_another_sweep_is_refused(journal: Path) -> None:
     data, ends = journal.read_bytes(), ends_of_records(journal)
     with pytest.raises(ValueError, match="already exists; continue it with resume=True"):
         run(save=journal)
@@ -239,7 +239,7 @@ def test_journal_in_use_is_refused(journal: Path) -> None:
     run(save=journal, resume=True)
 
 
-def test_other_points_in_the_journal_are_left_alone(tmp_path: Path) -> None:
+def test_a_journal_can_be_resumed_with_more_or_fewer_points(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
     small = {"over": {"nodes": [3]}}
     run(save=path, **small)

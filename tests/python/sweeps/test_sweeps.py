@@ -243,7 +243,7 @@ def test_bad_names_and_values_are_refused_before_anything_runs(
         raft(**arguments)
 
 
-def test_protocol_without_heartbeats_needs_an_interval() -> None:
+def test_leader_crash_needs_a_heartbeat_interval_if_the_protocol_has_none() -> None:
     with pytest.raises(ValueError, match="heartbeat_interval_ms=None: swim has no such option"):
         el.sweep(el.Swim(nodes=5), experiment=CRASH)
     crash = experiments.leader_crash(heartbeat_interval_ms=100)
@@ -253,7 +253,7 @@ def test_protocol_without_heartbeats_needs_an_interval() -> None:
 # --- trials in Python -----------------------------------------------------------------------------
 
 
-def test_function_drives_a_cluster_in_each_trial() -> None:
+def test_a_custom_experiment_calls_its_function_in_each_trial() -> None:
     experiment = experiments.custom(second_leader, patience_ms=5000)
     result = raft({"experiment.patience_ms": [5000, 300]}, experiment=experiment, trials=8)
     assert result.measures == ("first_ms", "second_ms", "measured", "censored", "violated")
@@ -347,7 +347,7 @@ def test_each_experiment_has_its_documented_effect() -> None:
     assert elected.column("measured").all()
 
 
-def test_experiments_are_frozen_values() -> None:
+def test_experiments_are_immutable_comparable_and_validated() -> None:
     assert experiments.leader_crash(at=(0, 1)) == CRASH
     assert repr(experiments.leader_crash(at=0.5)) == "leader_crash(at=0.5)"
     with pytest.raises(dataclasses.FrozenInstanceError):
@@ -369,7 +369,7 @@ def test_experiments_are_frozen_values() -> None:
 # --- the adaptive stop ----------------------------------------------------------------------------
 
 
-def test_precision_is_reached_at_checkpoints_whatever_the_chunks(
+def test_a_sweep_stops_at_the_requested_precision_whatever_the_chunk_size(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     until = el.sweeps.Precision("agreed_ms", "median", 0.02, max_trials=6000)
@@ -502,7 +502,7 @@ def test_only_compatible_results_can_be_added(whole: el.sweeps.Sweep) -> None:
             whole + other
 
 
-def test_parquet_keeps_everything(whole: el.sweeps.Sweep, tmp_path: Path) -> None:
+def test_a_sweep_result_round_trips_through_parquet(whole: el.sweeps.Sweep, tmp_path: Path) -> None:
     path = tmp_path / "a.parquet"
     whole.to_parquet(path)
     back = el.sweeps.Sweep.read_parquet(path)

@@ -41,7 +41,7 @@ def test_every_built_in_note_has_an_id_that_always_has_the_same_fields() -> None
     assert {*client_history._ASKED, *client_history._ANSWERED} <= fields.keys()
 
 
-def test_an_event_has_its_notes() -> None:
+def test_trace_notes_returns_the_notes_of_an_event() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     while (event := cluster.step()) and event.message_kind != "VoteRequest":
         pass
@@ -59,7 +59,7 @@ def test_an_event_has_its_notes() -> None:
         trace.notes(event.step + 1)
 
 
-def test_actions_and_violations_are_data() -> None:
+def test_rows_of_actions_and_violations_have_structured_fields() -> None:
     cluster = settled(el.Bully(3), one_leader_at_a_time=True)
     cluster.partition([1, 2], [3])
     cluster.run_for(1000)

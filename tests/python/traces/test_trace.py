@@ -199,7 +199,7 @@ def test_file_cut_at_any_line_or_byte_is_refused(tmp_path: Path) -> None:
         assert "truncated" in refused(path, data[:size]) or size < len(lines[0])
 
 
-def test_flipped_byte_is_refused_or_means_the_same(tmp_path: Path) -> None:
+def test_a_file_with_a_flipped_bit_is_refused_or_loads_the_same_trace(tmp_path: Path) -> None:
     data = b"".join(small_file(tmp_path / "good"))
     path = tmp_path / "bad"
     good = el.Trace.load(tmp_path / "good")
@@ -551,7 +551,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     assert trace.columns["node"][0] != 77
 
 
-def test_rows_name_what_happened() -> None:
+def test_trace_rows_name_their_action_node_role_and_message_kind() -> None:
     cluster = settled(el.Raft(3))
     leader = cluster.leader
     cluster.crash("leader")

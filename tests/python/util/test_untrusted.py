@@ -190,7 +190,7 @@ print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
 
 
 @pytest.mark.slow
-def test_a_small_file_takes_little_memory(tmp_path: Path) -> None:
+def test_a_small_file_that_describes_a_huge_run_is_refused_in_little_memory(tmp_path: Path) -> None:
     """Rows are compared during the replay, not after it."""
     small = el.Cluster(el.Raft(3, election_timeout_ms=150), seed=1)
     flood = _header(small, 13_000)  # all start, then 3000 nodes ask all others for votes
@@ -244,7 +244,9 @@ _LONG_SCENARIO = "cluster raft nodes=5\n" + "run for_ms=100000000\n" * 100
     ],
     ids=["replay", "scenario"],
 )
-def test_ctrl_c_ends_a_practically_endless_file(work: Callable[[], object]) -> None:
+def test_ctrl_c_interrupts_the_processing_of_a_practically_endless_file(
+    work: Callable[[], object],
+) -> None:
     with interrupted_by(signal.SIGPROF, after_cpu_s=0.3), pytest.raises(KeyboardInterrupt):
         work()
 
@@ -315,7 +317,7 @@ def test_a_recorder_escapes_control_characters_from_servers() -> None:
 
 
 @pytest.mark.parametrize("kind", ["partition", "set_link", "at"])
-def test_the_budget_holds_in_the_middle_of_an_action(
+def test_the_replay_time_limit_interrupts_a_slow_action(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each of these takes many seconds before the first event."""

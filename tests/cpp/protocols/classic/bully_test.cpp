@@ -23,7 +23,7 @@ Story warm(NodeId count, const Value& options = Dict{{"leader_timeout_ms", 1e6}}
 
 }  // namespace
 
-TEST_CASE("bully: worked example, A(1) B(2) C(3): C fails, B detects it, B leads",
+TEST_CASE("bully: in the textbook example, B detects that C has failed and becomes leader",
           "[bully][example]") {
     Story s = warm(3);
     s.crash(3);
@@ -313,7 +313,8 @@ TEST_CASE("bully: a recovered higher node takes over", "[bully]") {
     CHECK(s.all_follow(4));
 }
 
-TEST_CASE("bully: a partition has two leaders, and a heal ends that", "[bully][split_brain]") {
+TEST_CASE("bully: a partition creates two leaders, and only the higher remains after the heal",
+          "[bully][split_brain]") {
     Story s("bully", 4, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 4}});
     s.until(100.5);
     s.partition(groups({{1, 2}, {3, 4}}));
@@ -331,7 +332,8 @@ TEST_CASE("bully: a partition has two leaders, and a heal ends that", "[bully][s
     CHECK(s.measures().split_brain == once);
 }
 
-TEST_CASE("bully: two leaders at one instant are reported when asked for", "[bully][split_brain]") {
+TEST_CASE("bully: the one_leader_at_a_time check reports two simultaneous leaders",
+          "[bully][split_brain]") {
     Story s("bully", 4, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 4}, {"one_leader_at_a_time", true}});
     s.until(100.5);

@@ -327,7 +327,7 @@ TEST_CASE("flood_max: invalid graphs are refused", "[flood_max][errors]") {
     CHECK_THROWS_WITH(check(Dict{{"round_ms", 0}}), contains("round_ms=0") && contains("above 0"));
 }
 
-TEST_CASE("flood_max: every run has the trace it always had", "[flood_max][golden]") {
+TEST_CASE("flood_max: golden runs match their stored hashes", "[flood_max][golden]") {
     golden::check_runs(
         "flood_max",
         {

@@ -207,7 +207,7 @@ TEST_CASE("franklin: with an initial leader, the nodes send nothing", "[franklin
     CHECK(s.leader() == 2);
 }
 
-TEST_CASE("franklin: every run has the trace it always had", "[franklin][golden]") {
+TEST_CASE("franklin: golden runs match their stored hashes", "[franklin][golden]") {
     golden::check_runs(
         "franklin",
         {

@@ -56,7 +56,8 @@ std::int64_t calls(const Story& s) {
 
 }  // namespace
 
-TEST_CASE("garcia_molina: every call is answered, whatever it changes", "[garcia_molina]") {
+TEST_CASE("garcia_molina: a node answers each kind of call and updates its status",
+          "[garcia_molina]") {
     Node node = member(2, 4);
     node.receive(1, G::AreYouThere{7});
     CHECK(answers(node, 1, 7));
@@ -249,7 +250,7 @@ TEST_CASE("garcia_molina: replacing the highest node costs 9n-16 messages if all
     CHECK(calls(s) + s.sent("Answer") == 9 * n - 16);
 }
 
-TEST_CASE("garcia_molina: a lower node that misses the coordinator starts no election",
+TEST_CASE("garcia_molina: a node that times out starts no election if a higher node answers",
           "[garcia_molina]") {
     Story s = warm(5);
     s.crash(5);
@@ -350,7 +351,8 @@ TEST_CASE("garcia_molina: 2 to 9 nodes find a new leader whenever the old one di
                            GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("garcia_molina: golden runs", "[garcia_molina][golden][determinism]") {
+TEST_CASE("garcia_molina: golden runs match their stored hashes",
+          "[garcia_molina][golden][determinism]") {
     using namespace golden;
     check_runs("garcia_molina",
                {{"garcia_molina_plain", "garcia_molina", 5, Dict{}, Dict{{"seed", 1}}, 4000},

@@ -198,7 +198,7 @@ TEST_CASE("hirschberg_sinclair: with an initial leader, the nodes send nothing",
     CHECK(s.leader() == 2);
 }
 
-TEST_CASE("hirschberg_sinclair: every run has the trace it always had",
+TEST_CASE("hirschberg_sinclair: golden runs match their stored hashes",
           "[hirschberg_sinclair][golden]") {
     golden::check_runs("hirschberg_sinclair",
                        {

@@ -321,7 +321,7 @@ TEST_CASE("invitation: each side of a partition forms one group, and all merge a
     }
 }
 
-TEST_CASE("invitation: no loss, delay or pause gives a group two tasks",
+TEST_CASE("invitation: no invariant is violated under bad links, crashes and pauses",
           "[invitation][safety][fault]") {
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 6);
@@ -401,7 +401,8 @@ TEST_CASE("invitation: 2 to 9 nodes find a new leader whenever the old one dies"
                            GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("invitation: golden runs", "[invitation][golden][determinism]") {
+TEST_CASE("invitation: golden runs match their stored hashes",
+          "[invitation][golden][determinism]") {
     using namespace golden;
     check_runs("invitation",
                {{"invitation_plain", "invitation", 5, Dict{}, Dict{{"seed", 1}}, 3000},

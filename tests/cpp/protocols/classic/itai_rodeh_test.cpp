@@ -134,7 +134,8 @@ TEST_CASE(
     CHECK(several > 0);
 }
 
-TEST_CASE("itai_rodeh: a node's number decides nothing", "[itai_rodeh]") {
+TEST_CASE("itai_rodeh: nodes with different numbers react alike to the same messages and draws",
+          "[itai_rodeh]") {
     // Given the same random numbers and messages, two nodes differ only in their successor.
     for (std::uint64_t key = 1; key <= 50; ++key) {
         ItaiRodehNode a = node_of(1, {}, key);
@@ -262,7 +263,7 @@ TEST_CASE("itai_rodeh: options out of range are refused", "[itai_rodeh][errors]"
     CHECK_NOTHROW(check(Dict{{"ids", 1}, {"ring_size", 7}}));
 }
 
-TEST_CASE("itai_rodeh: every run has the trace it always had", "[itai_rodeh][golden]") {
+TEST_CASE("itai_rodeh: golden runs match their stored hashes", "[itai_rodeh][golden]") {
     golden::check_runs(
         "itai_rodeh",
         {

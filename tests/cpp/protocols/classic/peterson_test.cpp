@@ -331,7 +331,7 @@ TEST_CASE("peterson: with an initial leader, the nodes send nothing", "[peterson
     CHECK(s.leader() == 2);
 }
 
-TEST_CASE("peterson: every run has the trace it always had", "[peterson][golden]") {
+TEST_CASE("peterson: golden runs match their stored hashes", "[peterson][golden]") {
     golden::check_runs(
         "peterson",
         {

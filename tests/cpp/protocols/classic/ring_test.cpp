@@ -29,7 +29,7 @@ std::size_t circulating(const Story& s) {
 
 }  // namespace
 
-TEST_CASE("ring: worked example, A -> B -> C -> A: C fails, A starts: the list is (A, B), B leads",
+TEST_CASE("ring: in the textbook example, C fails, A collects the list (A, B), and B leads",
           "[ring][example]") {
     Story s = warm(3);
     s.crash(3);
@@ -76,7 +76,8 @@ TEST_CASE("ring: any single initiator causes two deliveries per live node", "[ri
     }
 }
 
-TEST_CASE("ring: k initiators at once cost k times as much and agree", "[ring][cost]") {
+TEST_CASE("ring: k simultaneous initiators send k times the messages and elect the same leader",
+          "[ring][cost]") {
     const NodeId n = GENERATE(3u, 5u, 8u, 10u);
     for (NodeId k = 1; k < n; ++k) {
         Story s = warm(n, Dict{{"leader_timeout_ms", 1e6}, {"round_timeout_ms", 1e6}});
@@ -229,7 +230,8 @@ TEST_CASE(
     CHECK(node.sets(Ring::Timer::ack));
 }
 
-TEST_CASE("ring: the list of an initiator that died is finished without it", "[ring]") {
+TEST_CASE("ring: if the initiator dies, the next node that gets its list again announces a leader",
+          "[ring]") {
     RingNode node(1, 5);
     node.initial_leader = 5;
     node.start();

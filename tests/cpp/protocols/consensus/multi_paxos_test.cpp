@@ -146,9 +146,8 @@ TEST_CASE("multi_paxos: a new leader proposes again what phase 1 found, and no-o
     CHECK(node.sent<P::Heartbeat>()[0].second == P::Heartbeat{ballot, 4, 0});
 }
 
-TEST_CASE(
-    "multi_paxos: candidates and leaders yield to a higher ballot, and next run with a higher one",
-    "[multi_paxos][safety]") {
+TEST_CASE("multi_paxos: a node steps down for a higher ballot, and retries with a still higher one",
+          "[multi_paxos][safety]") {
     PaxosNode node = leader();
     const int how = GENERATE(0, 1, 2, 3);
     if (how == 0) {
@@ -254,7 +253,7 @@ TEST_CASE(
     CHECK(first.effects.sends().empty());
 }
 
-TEST_CASE("multi_paxos: only the leader takes a client's value", "[multi_paxos]") {
+TEST_CASE("multi_paxos: a follower ignores a value that a client proposes", "[multi_paxos]") {
     PaxosNode node = member(2);
     node.command(P::Propose{7});
     CHECK(node.effects.sends().empty());
@@ -416,8 +415,9 @@ TEST_CASE(
     }
 }
 
-TEST_CASE("multi_paxos: with ranked patience, the lowest live node leads at the predicted time",
-          "[multi_paxos][liveness]") {
+TEST_CASE(
+    "multi_paxos: with timeouts ranked by id, the lowest live node leads at the predicted time",
+    "[multi_paxos][liveness]") {
     Story s("multi_paxos", 5, Dict{{"patience", "ranked"}}, Dict{{"network", network(10)}});
     s.until(150 + 2 * 10);
     CHECK(s.leader() == 1);
@@ -459,7 +459,7 @@ TEST_CASE("multi_paxos: leader crash: 3 to 9 nodes have a new leader within the 
                            n);
 }
 
-TEST_CASE("multi_paxos: leader crash with ranked patience",
+TEST_CASE("multi_paxos: with timeouts ranked by id, a crashed leader is replaced within the bound",
           "[multi_paxos][liveness][safety][acceptance]") {
     leader_crash::survives({.protocol = "multi_paxos",
                             .options = Dict{{"patience", "ranked"}},
@@ -493,7 +493,7 @@ TEST_CASE("multi_paxos: invalid options are refused by name", "[multi_paxos][err
     check(Dict{{"rank_step_ms", 0}});
 }
 
-TEST_CASE("multi_paxos: golden runs", "[multi_paxos][golden]") {
+TEST_CASE("multi_paxos: golden runs match their stored hashes", "[multi_paxos][golden]") {
     using namespace golden;
     check_runs("multi_paxos",
                {{"multi_paxos_crashes", "multi_paxos", 5, Dict{},

@@ -623,7 +623,7 @@ TEST_CASE("paxos: invalid options are refused by name", "[paxos][errors]") {
     CHECK_THROWS_AS(find_protocol("paxos").check_options(Dict{}, 1000), InvalidArgument);
 }
 
-TEST_CASE("paxos: golden runs", "[paxos][golden]") {
+TEST_CASE("paxos: golden runs match their stored hashes", "[paxos][golden]") {
     using namespace golden;
     check_runs("paxos",
                {{"paxos_storm", "paxos", 5, Dict{{"learning", "broadcast"}},

@@ -483,7 +483,7 @@ Story late_view_change(bool durable_view) {
 
 }  // namespace
 
-TEST_CASE("viewstamped: with the recovery of 4.3, a delayed view-change message undoes a commit",
+TEST_CASE("viewstamped: with diskless recovery (section 4.3), a late view change undoes a commit",
           "[viewstamped][safety][fault][4.3]") {
     const Story s = late_view_change(false);
     CHECK(s.role(1) == Role::leader);
@@ -632,7 +632,7 @@ TEST_CASE("viewstamped: invalid options are refused by name", "[viewstamped][err
     CHECK_THROWS_WITH(check(Dict{{"durable_view", 3}}), contains("durable_view=3"));
 }
 
-TEST_CASE("viewstamped: golden runs", "[viewstamped][golden]") {
+TEST_CASE("viewstamped: golden runs match their stored hashes", "[viewstamped][golden]") {
     using namespace golden;
     check_runs("viewstamped",
                {{"viewstamped_crashes", "viewstamped", 5, Dict{},

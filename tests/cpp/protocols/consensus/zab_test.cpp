@@ -115,7 +115,7 @@ TEST_CASE("zab: if all nodes are looking and connected, the best vote wins",
     }
 }
 
-TEST_CASE("zab: starting together costs n(n-1)(n+1)/2 notifications and 7(n-1) messages, 8d + F",
+TEST_CASE("zab: a simultaneous start takes 8 delays plus the finalize wait, at the predicted cost",
           "[zab][cost]") {
     const std::int64_t n = GENERATE(3, 4, 5, 6, 7, 8, 9);
     CAPTURE(n);
@@ -179,7 +179,7 @@ TEST_CASE("zab: a node joins a later round with no votes, and corrects a vote of
     CHECK(node.state.memory.proposal.leader == 4);
 }
 
-TEST_CASE("zab: a quorum is final after the finalize wait, unless a better vote arrives",
+TEST_CASE("zab: a vote with a quorum becomes final after a wait, unless a better vote arrives",
           "[zab][fle]") {
     Node node = looking(1);
     node.receive(3, Notification{vote_for(3), 1, Peer::looking});
@@ -261,7 +261,8 @@ TEST_CASE("zab: a late joiner follows a quorum, if the leader itself says that i
     CHECK(node.state.memory.round == round);
 }
 
-TEST_CASE("zab: two of five that follow a leader are no reason to join it", "[zab][fle][safety]") {
+TEST_CASE("zab: a node does not join a leader that only two of five nodes support",
+          "[zab][fle][safety]") {
     Node node = looking(5);
     node.receive(1, Notification{{2, {}, 2}, 4, Peer::following});
     node.receive(2, Notification{{2, {}, 2}, 4, Peer::leading});
@@ -323,7 +324,7 @@ TEST_CASE("zab: a follower accepts each epoch once, and persists it before it an
     CHECK(ahead.state.disk.accepted_epoch == 4);
 }
 
-TEST_CASE("zab: a leader needs a quorum that accepts, and then one that has its history",
+TEST_CASE("zab: a leader needs a quorum to accept its epoch, and then to acknowledge its history",
           "[zab][discovery][safety]") {
     Node node = chosen();
     node.receive(1, Zab::FollowerInfo{0});
@@ -673,7 +674,7 @@ TEST_CASE("zab: 3 to 9 nodes find a new leader whenever the old one dies",
         GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("zab: golden runs", "[zab][golden][determinism]") {
+TEST_CASE("zab: golden runs match their stored hashes", "[zab][golden][determinism]") {
     using namespace golden;
     check_runs(
         "zab",

@@ -57,7 +57,7 @@ TEST_CASE("heartbeat_election: the highest leads if that is preferred", "[heartb
     CHECK(node.view() == View{Role::leader, 3, 0});
 }
 
-TEST_CASE("heartbeat_election: n(n-1) messages in each interval, numbered by the sender's clock",
+TEST_CASE("heartbeat_election: each interval has n(n-1) heartbeats, numbered by the sender's clock",
           "[heartbeat_election][cost]") {
     const NodeId n = GENERATE(2u, 3u, 5u, 9u);
     Story s("heartbeat_election", n);
@@ -71,7 +71,7 @@ TEST_CASE("heartbeat_election: n(n-1) messages in each interval, numbered by the
     }
 }
 
-TEST_CASE("heartbeat_election: NFD-S detects a crash within delta + eta, and no sooner than due",
+TEST_CASE("heartbeat_election: NFD-S detects a crash exactly delta after a heartbeat was due",
           "[heartbeat_election][nfd]") {
     // With eta = 50 and delta = 150, the last heartbeat leaves at 500 ms, so number 11 is due at
     // 550 + 150 ms.
@@ -118,7 +118,7 @@ TEST_CASE("heartbeat_election: with constant gaps, phi's timeout uses the minimu
     CHECK(s.now_ms() < 507 + 50 + 56.12001345);  // rounded up to a nanosecond
 }
 
-TEST_CASE("heartbeat_election: NFD-S needs clocks that agree, the others do not",
+TEST_CASE("heartbeat_election: only the NFD-S detector needs synchronised clocks",
           "[heartbeat_election][clock]") {
     const std::string name = GENERATE("fixed", "nfd_s", "nfd_e", "phi");
     // Node 1's clock is 400 ms behind: its heartbeats look 400 ms older than they are.
@@ -156,7 +156,7 @@ TEST_CASE("heartbeat_election: in a partition each side has a leader, and one wh
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("heartbeat_election: a minority that pauses has no leader",
+TEST_CASE("heartbeat_election: with pause_minority, a node that trusts no majority does not lead",
           "[heartbeat_election][split_brain]") {
     HeartbeatOptions options;
     options.partition_handling = PartitionHandling::pause_minority;
@@ -228,7 +228,8 @@ TEST_CASE("leader crash: heartbeat election of 2 to 9 keeps the bound of its det
                            nodes);
 }
 
-TEST_CASE("heartbeat_election: golden runs", "[heartbeat_election][golden]") {
+TEST_CASE("heartbeat_election: golden runs match their stored hashes",
+          "[heartbeat_election][golden]") {
     const auto crashes = [](int seed) {
         return Dict{{"seed", seed},
                     {"network", golden::bad_links()},

@@ -79,7 +79,7 @@ TEST_CASE("omega: a late node is accused, and its timeout grows", "[omega]") {
     CHECK(patience() == ms(170));
 }
 
-TEST_CASE("omega: an accusation counts in the present phase only", "[omega]") {
+TEST_CASE("omega: a node ignores an accusation from an earlier phase", "[omega]") {
     OmegaNode node(2, 4);
     node.start();
     node.receive(3, Omega::Accusation{0});
@@ -92,8 +92,7 @@ TEST_CASE("omega: an accusation counts in the present phase only", "[omega]") {
     CHECK(node.state.disk.accusations == 2);
 }
 
-TEST_CASE("omega: a count of accusations that is too low is corrected, and not believed",
-          "[omega]") {
+TEST_CASE("omega: a node that reports too few accusations is sent the correct count", "[omega]") {
     OmegaNode node(3, 5);
     node.start();
     node.receive(2, Omega::Alive{4, 0});
@@ -119,7 +118,8 @@ TEST_CASE("omega: a node that steps down voluntarily is not blamed for its silen
     }
 }
 
-TEST_CASE("omega: one timely source is enough", "[omega][liveness]") {
+TEST_CASE("omega: the nodes agree on a stable leader even if only one node's messages are timely",
+          "[omega][liveness]") {
     // Only node 4's messages are timely; all others take up to ten seconds, or are lost.
     List links;
     for (int from = 1; from <= 5; ++from) {
@@ -163,7 +163,7 @@ TEST_CASE("omega: a node that comes back does not take the lead back", "[omega][
     CHECK(s.all_follow(3));  // node 3 was never accused, unlike node 1
 }
 
-TEST_CASE("omega: a node that lost its disk is reminded, so that there is one leader again",
+TEST_CASE("omega: a node that lost its disk is told its accusation count, and one leader remains",
           "[omega][fault]") {
     Story s("omega", 3);
     s.until(500);
@@ -216,7 +216,7 @@ TEST_CASE("leader crash: Omega of 2 to 9 finds a new leader whenever the old one
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("omega: golden runs", "[omega][golden]") {
+TEST_CASE("omega: golden runs match their stored hashes", "[omega][golden]") {
     golden::check_runs(
         "omega",
         {{"omega_crashes", "omega", 5, Dict{},

@@ -378,7 +378,7 @@ TEST_CASE("leader crash: SWIM of 2 to 9 finds a new leader whenever the old one 
         nodes);
 }
 
-TEST_CASE("swim: golden runs", "[swim][golden]") {
+TEST_CASE("swim: golden runs match their stored hashes", "[swim][golden]") {
     golden::check_runs(
         "swim",
         {{"swim_crashes", "swim", 6, Dict{},

@@ -82,7 +82,8 @@ TEST_CASE("etcd_recipe: a transaction whose comparison fails reads the key and w
     CHECK(store == before);
 }
 
-TEST_CASE("etcd_recipe: a range is by prefix, in the order of creation", "[etcd_recipe][lease]") {
+TEST_CASE("etcd_recipe: a range request returns the keys with a prefix, in order of creation",
+          "[etcd_recipe][lease]") {
     kv::Store store;
     store.commit(put("leader/9", 1));
     store.commit(put("leader/1", 2));
@@ -397,7 +398,7 @@ TEST_CASE("etcd_recipe: a lost answer to the put makes no second key",
     CHECK(s.integer(1, "memory.member.revision") == 3);
 }
 
-TEST_CASE("etcd_recipe: a lost answer to the grant leaves a lease without keys, until it is over",
+TEST_CASE("etcd_recipe: a lost reply to a lease grant leaves an unused lease until it expires",
           "[etcd_recipe][lease][fault]") {
     Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     while (s.in_flight("LeaseGrantReply").empty()) {
@@ -426,7 +427,7 @@ TEST_CASE("etcd_recipe: a lost event is resent when the watch is re-registered",
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("etcd_recipe: proclaiming puts the key again, and finds out when it is gone",
+TEST_CASE("etcd_recipe: Proclaim rewrites the leader's key, and detects that the key is gone",
           "[etcd_recipe][lease]") {
     Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
@@ -522,7 +523,7 @@ TEST_CASE("etcd_recipe: with perfect clocks, two nodes lead while a session outl
     CHECK(stopped == ms(80'500).ns);
 }
 
-TEST_CASE("etcd_recipe: a candidate whose own key has gone wins, and finds out later",
+TEST_CASE("etcd_recipe: a candidate whose own key has expired still wins, and steps down later",
           "[etcd_recipe][lease][safety]") {
     // waitDeletes checks only earlier keys. Node 2's messages are lost for a while, so its lease
     // expires. Its clock is slow, so it has not noticed that when the leader resigns.
@@ -652,7 +653,7 @@ TEST_CASE("etcd_recipe: whenever the leader crashes, 2 to 9 members have a new o
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("etcd_recipe: golden runs", "[etcd_recipe][lease][golden]") {
+TEST_CASE("etcd_recipe: golden runs match their stored hashes", "[etcd_recipe][lease][golden]") {
     golden::check_runs(
         "etcd_recipe",
         {

@@ -133,7 +133,7 @@ TEST_CASE("kubernetes_lease: a lease is over when the record has not changed for
     CHECK(elector.view().epoch == 4);
 }
 
-TEST_CASE("kubernetes_lease: a record whose holder is gone is free at once",
+TEST_CASE("kubernetes_lease: a record with an empty holder is acquired without waiting",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.got(5, 7, record_of(no_node, 3));
@@ -426,7 +426,7 @@ TEST_CASE("kubernetes_lease: a retry writes the same bytes, so one lost reply ma
     CHECK(s.violations() == 1);
 }
 
-TEST_CASE("kubernetes_lease: renewals within one second look the same",
+TEST_CASE("kubernetes_lease: an observer cannot distinguish two renewals within the same second",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.got(100, 7, record_of(2, 3, 1'000));
@@ -450,7 +450,7 @@ TEST_CASE("kubernetes_lease: clock offsets do not matter", "[kubernetes_lease][l
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("kubernetes_lease: within the true bound nothing makes two leaders",
+TEST_CASE("kubernetes_lease: no two leaders overlap if LeaseDuration covers drift and timeouts",
           "[kubernetes_lease][lease][safety][fault]") {
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
@@ -615,7 +615,8 @@ TEST_CASE("kubernetes_lease: whenever the leader crashes, 2 to 9 electors have a
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("kubernetes_lease: golden runs", "[kubernetes_lease][lease][golden]") {
+TEST_CASE("kubernetes_lease: golden runs match their stored hashes",
+          "[kubernetes_lease][lease][golden]") {
     golden::check_runs(
         "kubernetes_lease",
         {

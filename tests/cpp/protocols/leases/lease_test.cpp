@@ -88,7 +88,8 @@ LeaseOptions exact_clocks() {
 
 }  // namespace
 
-TEST_CASE("lease: a holder relies on D (1 - rho) / (1 + rho) of a lease of length D", "[lease]") {
+TEST_CASE("lease: with drift bound rho, a holder uses only D (1 - rho) / (1 + rho) of a lease D",
+          "[lease]") {
     LeaseOptions options;
     options.lease_ttl = seconds(10);
     const auto held = [&](std::int64_t ppm) {
@@ -187,7 +188,8 @@ TEST_CASE("lease: a Release is ignored if the holder has renewed since", "[lease
     CHECK(manager.view().leader == no_node);
 }
 
-TEST_CASE("lease: a holder counts from the sending of its request", "[lease][safety]") {
+TEST_CASE("lease: a holder measures its lease from the time at which it sent the request",
+          "[lease][safety]") {
     Member member(exact_clocks());
     member.answered(40, 10, 1, 1);
     CHECK(member.leads());
@@ -334,7 +336,7 @@ Overlap overlap(std::int64_t rho, std::int64_t believed_rho, std::int64_t ttl_ms
 
 }  // namespace
 
-TEST_CASE("lease: relying on the whole lease D overlaps by 2 rho D / (1 - rho^2) less the delay",
+TEST_CASE("lease: if the holder ignores drift, two leaders overlap as long as the formula predicts",
           "[lease][drift][fault]") {
     const std::int64_t rho = GENERATE(100, 1'000, 10'000, 123'456);
     const std::int64_t ttl_ms = GENERATE(10'000, 777'777);
@@ -358,7 +360,7 @@ TEST_CASE("lease: relying on the whole lease D overlaps by 2 rho D / (1 - rho^2)
     CHECK(o.two_lead > 0);
 }
 
-TEST_CASE("lease: holding D (1 - rho) / (1 + rho) never overlaps, and is tight but for the delay",
+TEST_CASE("lease: if the holder allows for drift, it stops one message delay before the next grant",
           "[lease][drift][safety]") {
     const std::int64_t rho = GENERATE(100, 1'000, 10'000, 123'456, 499'999);
     const std::int64_t ttl_ms = GENERATE(10'000, 777'777);
@@ -421,8 +423,7 @@ TEST_CASE("lease: counting from the receipt of a slow answer overlaps even with 
 
 // --- clusters -----------------------------------------------------------------------------------
 
-TEST_CASE("lease: a renewed lease lasts, with one number and two messages a renewal",
-          "[lease][cost]") {
+TEST_CASE("lease: a renewal keeps the lease number and costs two messages", "[lease][cost]") {
     Story s("lease", 1, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(10'049);
@@ -571,7 +572,7 @@ TEST_CASE("lease: whenever the leader crashes, 2 to 9 members have a new one in 
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("lease: golden runs", "[lease][golden]") {
+TEST_CASE("lease: golden runs match their stored hashes", "[lease][golden]") {
     golden::check_runs(
         "lease",
         {

@@ -88,7 +88,7 @@ Member holder(const std::string& last, Unfenced unfenced = Unfenced::goes_on) {
 
 }  // namespace
 
-TEST_CASE("zk_lock: kafka's controller makes the lock and raises the epoch in one multi",
+TEST_CASE("zk_lock: kafka's controller creates the lock and raises the epoch in one transaction",
           "[zk_lock][safety]") {
     Member m(flavoured(LockFlavour::kafka));
     CHECK(m.asked<GetData>().path == controller);
@@ -386,7 +386,8 @@ TEST_CASE("zk_lock: an unreachable old leader means either two leaders or no new
     CHECK(one.violations() == 0);
 }
 
-TEST_CASE("zk_lock: with 'gives_up', no pause makes two leaders", "[zk_lock][safety][fault]") {
+TEST_CASE("zk_lock: if a holder that cannot fence gives up, no pause creates two leaders",
+          "[zk_lock][safety][fault]") {
     std::int64_t changes = 0, bold = 0;
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto run = [&](const char* unfenced) {
@@ -421,7 +422,8 @@ TEST_CASE("zk_lock: without the service nobody is elected", "[zk_lock][fault]") 
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("zk_lock: one leader per epoch, whatever the network does", "[zk_lock][safety][fault]") {
+TEST_CASE("zk_lock: each epoch has at most one leader despite loss, crashes and partitions",
+          "[zk_lock][safety][fault]") {
     std::int64_t changes = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         const Dict links{{"one_way_delay_ms", List{1, 30}},
@@ -478,7 +480,7 @@ TEST_CASE("leader crash: the lock znode with 2 to 9 finds a new leader within it
     leader_crash::survives(expectation, n);
 }
 
-TEST_CASE("zk_lock: golden runs", "[zk_lock][golden][determinism]") {
+TEST_CASE("zk_lock: golden runs match their stored hashes", "[zk_lock][golden][determinism]") {
     golden::check_runs(
         "zk_lock",
         {{"kafka_calm", "zk_lock", 5, kafka, Dict{{"seed", 1}}, 5000},

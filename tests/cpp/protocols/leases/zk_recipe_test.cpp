@@ -109,7 +109,8 @@ TEST_CASE("zk_recipe: a waiting member watches its predecessor or the leader, as
     CHECK(herd.asked<Exists>().path == "/election/10.1.1-n_0000000001");
 }
 
-TEST_CASE("zk_recipe: exists() that finds nothing goes back to listing", "[zk_recipe][liveness]") {
+TEST_CASE("zk_recipe: a member lists the znodes again if its predecessor is already gone",
+          "[zk_recipe][liveness]") {
     Member m;
     m.created(own);
     m.listed({"1.1.1-n_0000000003", own});
@@ -363,7 +364,8 @@ TEST_CASE("zk_recipe: a lost reply leaves an orphan znode only without the guid"
     CHECK(orphaned->monitor().violations()[0].invariant == "one_znode_per_session");
 }
 
-TEST_CASE("zk_recipe: no majority is needed, the last of nine leads", "[zk_recipe][liveness]") {
+TEST_CASE("zk_recipe: the last survivor of nine members leads, because no majority is needed",
+          "[zk_recipe][liveness]") {
     Story s("zk_recipe", 9, Dict{}, Dict{{"seed", 3}});
     REQUIRE(s.until_agreement(1000));
     for (int i = 0; i < 8; ++i) {
@@ -487,7 +489,7 @@ TEST_CASE("zk_recipe: if the service loses its disk, two leaders share an epoch"
     CHECK(std::count(broken.begin(), broken.end(), "zxid_never_falls") == 1);
 }
 
-TEST_CASE("zk_recipe: one leader per number and no orphan, whatever the network does",
+TEST_CASE("zk_recipe: loss, crashes and partitions cause no violation and leave no orphan znode",
           "[zk_recipe][safety][fault]") {
     std::int64_t changes = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
@@ -563,7 +565,7 @@ TEST_CASE("leader crash: ZooKeeper's recipe with 2 to 9 finds a new leader withi
     leader_crash::survives(expectation, 6);
 }
 
-TEST_CASE("zk_recipe: golden runs", "[zk_recipe][golden][determinism]") {
+TEST_CASE("zk_recipe: golden runs match their stored hashes", "[zk_recipe][golden][determinism]") {
     golden::check_runs(
         "zk_recipe",
         {{"calm", "zk_recipe", 5, Dict{}, Dict{{"seed", 1}}, 2000},

@@ -207,7 +207,8 @@ TEST_CASE("raft_log: a leader counts itself as a replica only for entries on its
     CHECK(s.committed(1) == 3);
 }
 
-TEST_CASE("raft_log: reads wait for the no-op", "[raft_log][safety][8]") {
+TEST_CASE("raft_log: a new leader answers reads only after its no-op is committed",
+          "[raft_log][safety][8]") {
     const std::string reads = GENERATE("confirmed", "lease", "unchecked");
     LogCluster s(3, R"({"max_entries": 1, "logs": [[1,1], [], []], "reads": ")" + reads + "\"}");
     s.ask(1, "Read", "{}", 35);
@@ -283,7 +284,8 @@ TEST_CASE("raft_log: a joint configuration needs both majorities", "[raft_log][s
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("raft_log: a change waits for the no-op (the bug of 2015)", "[raft_log][safety]") {
+TEST_CASE("raft_log: a membership change before the leader's no-op commits is unsafe (2015 bug)",
+          "[raft_log][safety]") {
     const bool bug = GENERATE(false, true);
     LogCluster s(4, with_bug(bug, "change_before_noop"));
     s.repartition(groups({{1}, {2, 3, 4}}));
@@ -429,7 +431,7 @@ TEST_CASE("raft_log: the error for an invalid option names that option", "[raft_
     CHECK_THROWS_WITH(LogCluster(2, R"({"logs": [[1, 3], [2, 3]]})"), contains("must be equal"));
 }
 
-TEST_CASE("raft_log: golden runs", "[raft_log][golden]") {
+TEST_CASE("raft_log: golden runs match their stored hashes", "[raft_log][golden]") {
     const Value careful = Dict{{"pre_vote", true}, {"check_quorum", true}, {"reads", "lease"}};
     golden::check_runs("raft_log",
                        {{"raft_log_plain", "raft_log", 5, small_steps, random_faults(1), 4000},
