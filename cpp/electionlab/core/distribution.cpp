@@ -199,8 +199,9 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
             return rounded(min +
                            other * (exact::exp(std::min(-exact::log(u) / shape_, 600.0)) - 1));
         case Kind::hyperexponential: {
-            // One uniform number `u` serves two purposes. It first chooses one of the two
-            // exponentials, and is then rescaled to (0, 1) to draw from that exponential.
+            // A hyperexponential draw needs two random choices, but only one uniform number `u` is
+            // available. So `u` first selects one of the two exponential distributions. It is then
+            // rescaled to (0, 1) and used to draw from the selected distribution.
             const bool in_tail = u < shape_;
             const double rest = in_tail ? u / shape_ : (u - shape_) / (1 - shape_);
             const double mean = in_tail ? static_cast<double>(tail_.ns) : other;

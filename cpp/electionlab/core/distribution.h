@@ -17,9 +17,9 @@ namespace electionlab {
 /// A probability distribution of durations, such as a link's one-way delay, the time of a disk
 /// write or the gap between faults.
 ///
-/// Every kind of distribution uses exactly one random 64-bit word per draw, so changing one
-/// distribution never affects other draws. Results are whole nanoseconds from 0 to
-/// `longest_duration`.
+/// Every kind of distribution uses exactly one random 64-bit word per draw, so replacing one
+/// distribution does not shift the random numbers that later draws get. Results are whole
+/// nanoseconds from 0 to `longest_duration`.
 class Distribution {
  public:
     enum class Kind : std::uint8_t {
@@ -32,11 +32,12 @@ class Distribution {
         /// `min` plus a heavy-tailed Pareto value.
         /// That value is scale * (U^(-1/shape) - 1), where U is uniform between 0 and 1.
         pareto,
-        /// `min` plus a value from one of two exponential distributions. The second one models the
-        /// tail.
+        /// `min` plus a value from one of two exponential distributions, chosen at random for each
+        /// draw. The second distribution models the tail.
         hyperexponential,
         empirical,  ///< Interpolates linearly between equally spaced quantiles.
-        /// Passes through the given percentiles, and is log-normal between each two of them.
+        /// A distribution that has exactly the given percentiles. Between two neighbouring
+        /// percentiles, it follows a log-normal curve.
         percentiles,
     };
 

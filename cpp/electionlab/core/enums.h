@@ -11,8 +11,9 @@ namespace electionlab {
 
 namespace detail {
 
-// Extracts an enumerator's name from this function's signature, as the compiler prints it. A value
-// without a name appears in the signature as a cast, such as "(Role)7". The result is then empty.
+// Returns the name of the enumerator `Value`. The name is cut out of this function's own signature,
+// in which the compiler spells out the template argument. If no enumerator has this value, the
+// signature shows a cast such as "(Role)7", and the result is empty.
 template <auto Value>
 constexpr std::string_view spelled() {
 #if defined(_MSC_VER) && !defined(__clang__)
@@ -27,7 +28,8 @@ constexpr std::string_view spelled() {
     return text.find(')') == std::string_view::npos ? text : std::string_view();
 }
 
-// Copies just the name, so that the whole function signature does not end up in the binary.
+// A copy of the enumerator's name. `spelled` returns a view into a long function signature, and the
+// copy keeps that signature out of the binary.
 template <auto Value>
 inline constexpr auto kept_name = [] {
     std::array<char, spelled<Value>().size()> name{};
@@ -55,9 +57,10 @@ inline constexpr auto value_names = []<std::size_t... Value>(std::index_sequence
 }  // namespace detail
 
 /// Returns the name of an enumerator, or an empty string for a value past the last enumerator. The
-/// values must count up from 0. An enumeration can overload this function to use other names. The
-/// enumeration must not be a member of a class template, because clang may not know its
-/// enumerators' names yet.
+/// values must count up from 0. An enumeration can overload this function to use other names.
+///
+/// The enumeration must not be a member of a class template, because clang may not have
+/// instantiated its enumerators yet when this function reads their names.
 template <class Enum>
     requires std::is_enum_v<Enum>
 constexpr std::string_view enum_name(Enum value) {

@@ -1,9 +1,9 @@
 // Reproducible versions of log, exp and the normal quantile, built only from +, -, *, / and sqrt.
 //
-// IEEE 754 rounds the basic arithmetic operations and sqrt exactly, and the build disables fused
-// multiply-add. These functions therefore give the same bits with every compiler and optimisation
-// level. In contrast, `log` and `exp` differ in the last bit between C libraries, which is enough
-// to change the time of an event.
+// IEEE 754 prescribes the exact result of the basic arithmetic operations and of sqrt, and the
+// build disables fused multiply-add. The functions in this file therefore give the same bits with
+// every compiler and optimisation level. In contrast, `std::log` and `std::exp` differ in the last
+// bit between C libraries, which is enough to change the time of a simulated event.
 #pragma once
 
 namespace electionlab::exact {

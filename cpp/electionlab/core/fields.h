@@ -148,7 +148,8 @@ constexpr bool check_fields() {
     constexpr auto check = [](std::string_view, const auto& field) {
         static_assert(check_field<std::remove_cvref_t<decltype(field)>>());
     };
-    // Taking the function's address instantiates it, which runs the static_assert for every field.
+    // Taking the address of `for_each_field` makes the compiler instantiate `check` for every
+    // field, which evaluates the static_assert above.
     [[maybe_unused]] constexpr auto checked =
         &T::template for_each_field<const T, decltype(check)&>;
     return true;

@@ -64,8 +64,8 @@ class IdList::Pool {
         static thread_local Pool pool;
         return pool;
     }
-    // Whether this thread's pool still exists. During static destruction a list can outlive the
-    // pool, and its block is then freed directly.
+    // Whether this thread's pool still exists. A static list can be destroyed after the pool. Its
+    // block then goes to `operator delete` instead of back to the pool.
     static bool& alive() {
         static thread_local bool alive = true;
         return alive;

@@ -14,8 +14,8 @@ constexpr NodeId max_to_enumerate = 20;
 // The maximum number of rows, and of columns, in a grid quorum system.
 constexpr std::int64_t longest_side = 32;
 
-// Returns how many nodes a quorum of `q` needs. Returns 0 if a count is not enough to define `q`,
-// because `q` uses weights or an explicit list of quorums.
+// Returns how many nodes form a quorum in the quorum system `q`. Returns 0 if `q` uses weights or
+// an explicit list of quorums, because such a system has no fixed quorum size.
 std::int64_t count_of(const Quorum& q, NodeId nodes) {
     return q.kind == Quorum::Kind::majority   ? static_cast<std::int64_t>(quorum_size(nodes))
            : q.kind == Quorum::Kind::at_least ? q.needed

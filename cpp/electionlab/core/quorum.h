@@ -23,10 +23,12 @@ constexpr bool has_quorum(std::size_t count, std::size_t nodes) {
 /// A quorum system, which defines which sets of nodes are enough to make a decision. Protocols take
 /// a quorum system as an option.
 ///
-/// `validate` rejects a system with two disjoint quorums, because they could make conflicting
-/// decisions. Set `unsafe` to allow such a system. Flexible Paxos uses a separate system for each
-/// of its two phases. Quorums of the same phase may be disjoint, but every quorum of one phase must
-/// intersect every quorum of the other. `intersect` tests that condition.
+/// `validate` rejects a system with two disjoint quorums, because the two quorums could make
+/// conflicting decisions. Set `unsafe` to allow such a system.
+///
+/// Flexible Paxos has a weaker requirement. It uses a separate quorum system for each of its two
+/// phases, and needs only that every quorum of one phase intersects every quorum of the other
+/// phase. `intersect` tests that condition.
 struct Quorum {
     enum class Kind : std::uint8_t { majority, at_least, weighted, listed };
     friend constexpr std::string_view enum_name(Kind which) {
@@ -112,8 +114,9 @@ struct Quorum {
     }
 };
 
-/// Whether every quorum of `a` intersects every quorum of `b`. The test is exact for up to 20
-/// nodes. For more nodes, it may return false for weighted systems that do intersect.
+/// Returns whether every quorum of `a` intersects every quorum of `b`. The answer is exact for up
+/// to 20 nodes. Larger clusters have too many subsets to try, so the answer may be a false "no" if
+/// a system uses weights.
 bool intersect(const Quorum& a, const Quorum& b, NodeId nodes);
 
 }  // namespace electionlab

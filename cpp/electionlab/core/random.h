@@ -6,8 +6,9 @@
 // the size of the range, and keep the high 64 bits (Lemire 2019). We omit Lemire's rejection step,
 // which leaves a bias below range / 2^64.
 //
-// We do not use <random>, because its distributions differ between standard libraries, and because
-// an extra draw in one place must not shift the draws elsewhere.
+// We do not use <random>, for two reasons. Its distributions give different results with different
+// standard libraries. Its generators are also stateful, so one extra draw would change all later
+// draws from the same generator.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +26,9 @@ constexpr std::uint64_t mix64(std::uint64_t z) {
 
 inline constexpr std::uint64_t golden_gamma = 0x9e3779b97f4a7c15ULL;
 
-/// Says what a random stream is used for. The reference traces in the tests (golden traces) depend
-/// on these numbers, so add new purposes at the end and never renumber.
+/// Says what a random stream is used for. The numeric values below determine the streams' random
+/// numbers, and thus the reference traces in the tests (golden traces). So add new purposes at the
+/// end, and never renumber.
 enum class Purpose : std::uint32_t {
     /// Decides the loss, duplication, delay and reordering of a node's messages.
     network = 1,

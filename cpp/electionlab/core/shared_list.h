@@ -1,5 +1,6 @@
-// A copy-on-write list. States and messages are copied and compared at every event, so they use
-// this list for their large parts.
+// A copy-on-write list, whose copies share their storage until one of them is modified. States and
+// messages keep their large parts in such lists, because they are copied and compared at every
+// event.
 #pragma once
 
 #include <algorithm>
@@ -36,8 +37,9 @@ class SharedList {
         if (items_ == nullptr || items_.use_count() != 1) {
             items_ = std::make_shared<std::vector<T>>(begin(), end());
         }
-        // Another thread may have read the items just before it dropped its reference. The fence
-        // ensures that those reads happen before the caller's writes.
+        // This list is now the only owner of the items, but another thread may have shared and read
+        // them until a moment ago. The fence ensures that the other thread's reads happen before
+        // the caller's writes.
         std::atomic_thread_fence(std::memory_order_acquire);
         return *items_;
     }
@@ -72,8 +74,8 @@ class ListCache {
     const Result& of(const SharedList<T>& list, const Make& make) {
         if (!is_cached_ || !list.shares_with(list_)) {
             result_ = make(list);
-            // Keep the list's storage alive. Otherwise a different list could get the same address,
-            // and would wrongly hit the cache.
+            // Keep a copy of the list, so that its storage stays allocated. The cache recognises a
+            // list by the address of its storage, so no other list may reuse that address.
             list_ = list;
             is_cached_ = true;
         }

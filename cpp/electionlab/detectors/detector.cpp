@@ -53,7 +53,8 @@ Duration PeerWatch::begin(const DetectorOptions& options, Instant now) {
             return NfdS::freshness_point(next, eta, options.freshness_shift) - now;
         }
         case DetectorKind::nfd_e:
-            // The peer's clock offset is not known yet, so allow a whole interval plus the margin.
+            // NFD-E predicts each heartbeat's arrival from earlier heartbeats, but none has arrived
+            // yet. So trust the peer for one heartbeat interval plus the safety margin.
             nfd_e.latest = INT64_MIN;
             return eta + options.freshness_margin;
         case DetectorKind::phi:

@@ -1,5 +1,5 @@
-// A failure detector that any protocol can embed. An option selects the algorithm, and the
-// interface is the same for all of them.
+// A failure detector that any protocol can embed. The option `detector` selects one of four
+// algorithms, which all have the same interface.
 //
 // When a heartbeat arrives, the detector computes a deadline. The sender is trusted until that
 // deadline, and is suspected afterwards. The protocol keeps one `PeerWatch` and one timer for each
@@ -100,8 +100,8 @@ struct PeerWatch {
     PhiAccrual phi;
 
     /// Starts to monitor a peer, which is trusted at first. Returns how long the peer stays trusted
-    /// if no heartbeat arrives. The detectors NFD-S and NFD-E wait until the deadline of the next
-    /// heartbeat. The other detectors act as if a heartbeat had just arrived.
+    /// if no heartbeat arrives. NFD-S and NFD-E trust the peer until its next heartbeat is overdue.
+    /// The fixed-timeout and phi accrual detectors act as if a heartbeat had just arrived.
     Duration begin(const DetectorOptions& options, Instant now);
     /// Records the arrival of heartbeat `number`. Returns how much longer the peer is trusted, or
     /// nullopt if the heartbeat came too late to restore trust.

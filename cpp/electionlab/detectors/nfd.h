@@ -23,8 +23,8 @@
 
 namespace electionlab {
 
-/// The state of the NFD-S failure detector for one peer. It consists of the highest sequence number
-/// among the peer's heartbeats.
+/// The state of the NFD-S failure detector for one peer. The detector remembers only the highest
+/// sequence number among the heartbeats received from that peer.
 struct NfdS {
     std::int64_t latest = 0;
 
@@ -41,9 +41,9 @@ struct NfdS {
     EL_FIELDS(NfdS, latest)
 };
 
-/// The state of the NFD-E failure detector for one peer. It stores an offset for each recent
-/// heartbeat. The offset is the heartbeat's arrival time minus its scheduled send time. Heartbeat i
-/// is scheduled at i times the heartbeat interval.
+/// The state of the NFD-E failure detector for one peer. The detector predicts the next heartbeat's
+/// arrival from the offsets of recent heartbeats. An offset is a heartbeat's arrival time minus its
+/// scheduled send time. Heartbeat i is scheduled at i times the heartbeat interval.
 struct NfdE {
     std::int64_t latest = 0;
     /// A ring buffer with the offsets of the most recent heartbeats, in nanoseconds.

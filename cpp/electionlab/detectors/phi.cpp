@@ -34,7 +34,8 @@ double central_tail(double z) {
 
 // Computes log(1 - p) for 0 <= p < 0.2, without losing precision for small p.
 double log_of_rest(double p) {
-    // With this t, 1 - p = (1 - t) / (1 + t), whose logarithm is -2 (t + t^3/3 + t^5/5 + ...).
+    // Choose t so that 1 - p = (1 - t) / (1 + t). The logarithm of that fraction is the series -2
+    // (t + t^3/3 + t^5/5 + ...), which the loop sums.
     const double t = p / (2 - p);
     double sum = 0;
     for (int k = 19; k >= 1; k -= 2) {
@@ -56,16 +57,15 @@ double phi_of_deviations(double z) {
         return -log_of_rest(central_tail(-z)) / ln_10;
     }
     const double x = -z;
-    // More than 37 standard deviations below the mean, the result is too close to zero for a
-    // double.
+    // Return 0 if z is below -37, because phi is then too close to zero for a double to represent.
     return x > 37
                ? 0
                : -log_of_rest(inverse_sqrt_2_pi * exact::exp(-x * x / 2) * mills_ratio(x)) / ln_10;
 }
 
 double deviations_of_phi(double phi) {
-    // Find the answer by bisection. The initial range covers every allowed threshold, because phi
-    // at 2200 standard deviations exceeds the largest allowed threshold, 1e6.
+    // Find the number of standard deviations by bisection. The upper bound of 2200 is enough,
+    // because it corresponds to a phi above 1e6, which is the largest allowed threshold.
     double low = -37, high = 2200;
     for (int step = 0; step < 60; ++step) {
         const double middle = low + (high - low) / 2;

@@ -35,9 +35,9 @@ struct PhiAccrual {
     Instant last;                    ///< time of the last heartbeat, or of the start of monitoring
     std::vector<std::int64_t> gaps;  ///< ring buffer of the last `window` gaps, in ns
     std::size_t oldest = 0;
-    /// The threshold for phi, converted to a number of standard deviations and multiplied by 1e9. A
-    /// peer is suspected when its silence exceeds the expected gap by that many standard
-    /// deviations. The value is 0 until `start` is called.
+    /// The peer is suspected when its silence exceeds the expected gap by this number of standard
+    /// deviations. The number is stored multiplied by 1e9. `start` computes it from the threshold
+    /// for phi, and it is 0 until then.
     std::int64_t nano_deviations = 0;
 
     /// Starts to monitor a peer as if a heartbeat had just arrived. The history of gaps between

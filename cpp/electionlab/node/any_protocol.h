@@ -1,9 +1,9 @@
 // The type-erased interface through which the engine runs a protocol. States, messages and options
 // are passed as `void*`, because only the protocol knows their types.
 //
-// The simulator, the model checker and the code that runs experiments use only this class, so they
-// are compiled once for all protocols. `protocol_of.h` implements this class on top of a concrete
-// protocol struct (see protocol.h).
+// The simulator, the model checker and the code that runs experiments access a protocol only
+// through `AnyProtocol`, so they are compiled once for all protocols. The adapter in protocol_of.h
+// implements `AnyProtocol` for a concrete protocol struct (see protocol.h).
 #pragma once
 
 #include <cstddef>
@@ -41,14 +41,15 @@ class AnyProtocol {
         bool commands = false;
         /// The protocol declares which of its fields hold epochs (terms or ballots).
         bool epochs = false;
-        /// Each node's state counts the random numbers that the node has drawn. This lets the model
-        /// checker try every outcome of a random draw.
+        /// Whether each node's state counts the random numbers that the node has drawn. The model
+        /// checker needs this count to try every outcome of a random draw.
         bool counted_draws = false;
         /// The protocol can tell whether a message is stale, which means that delivering the
         /// message can never have an effect.
         bool stale = false;
-        /// The protocol's handlers may have side effects (a Python handler may print), so the
-        /// engine must not run them a second time to write the trace.
+        /// Whether the protocol's handlers may have side effects. For example, a Python handler may
+        /// print. The engine normally writes a trace by replaying the run, but it must not run such
+        /// handlers a second time.
         bool side_effects = false;
         /// The protocol replicates a log.
         bool log = false;
@@ -125,9 +126,10 @@ class AnyProtocol {
     // --- safety checks ---
     // Each check returns a bit mask. Bit i is set if the i-th invariant or property in `describe()`
     // is violated.
-    /// Checks the invariants of one node across one event. `before` and `after` are the node's
-    /// role, leader and epoch before and after the event. `published` is the node's disk as it was
-    /// when the node last sent messages, and `disk` is the disk after the event.
+    /// Checks whether one event has violated the invariants of one node. The old state consists of
+    /// `before` and `published`, and the new state of `after` and `disk`. `before` and `after` hold
+    /// the node's role, leader and epoch. `published` is the node's disk as it was when the node
+    /// last sent messages.
     [[nodiscard]] virtual std::uint64_t broken_invariants(const void* published, const View& before,
                                                           const void* disk,
                                                           const View& after) const = 0;
@@ -144,8 +146,9 @@ class AnyProtocol {
     /// Returns the entries of the node's log, each as a dictionary with the keys index, term,
     /// label, committed, applied and snapshot.
     [[nodiscard]] virtual Value log(const void* /*state*/) const { return {}; }
-    /// Clears the memory of a crashed node, but keeps the bookkeeping that the safety checks of the
-    /// replicated log need. The caller must first reset the disk to what has survived the crash.
+    /// Clears the memory of a crashed node, except for its ghost state. The ghost state is history
+    /// that only the safety checks of the replicated log read. Before this call, the caller must
+    /// reset the node's disk to the contents that survived the crash.
     virtual void forget(void* /*state*/, bool /*was_writing*/) const {}
     /// Returns the cluster membership that this node currently uses, or null if the protocol has no
     /// membership changes.
@@ -157,15 +160,17 @@ class AnyProtocol {
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;
 
     // --- for the model checker ---
-    // `find_instants` appends the timestamps in `value` to `found`, and `find_epochs` appends the
-    // epochs. Both follow the order of the fields.
+    // `value` points to a node's disk, a node's memory or a message, and `part` says which of the
+    // three it is. `find_instants` appends the timestamps in `value` to `found`, and `find_epochs`
+    // appends the epochs. Both functions visit the fields in declaration order.
     enum class Part : std::uint8_t { disk, memory, message };
     virtual void find_instants(Part part, void* value, std::vector<Instant*>& found) const = 0;
     virtual void find_epochs(Part part, void* value, std::vector<Epoch>& found) const = 0;
     /// Adds `by` to every nonzero epoch in the value.
     virtual void raise_epochs(Part, void* /*value*/, Epoch /*by*/) const {}
-    /// Replaces each node id i in the value with names[i - 1], for the checker's symmetry
-    /// reduction. Does nothing unless the protocol defines `symmetric`.
+    /// Replaces each node id i in `value` with names[i - 1]. The model checker uses this function
+    /// to merge states that differ only in node ids (symmetry reduction). The function has an
+    /// effect only if the protocol defines `symmetric`.
     virtual void rename(Part part, void* value, std::span<const NodeId> names) const = 0;
     [[nodiscard]] virtual bool is_symmetric(const void* options) const = 0;
     [[nodiscard]] virtual bool is_stale(const void* state, const ContextBase&,

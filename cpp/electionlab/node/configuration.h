@@ -12,8 +12,8 @@ struct Configuration {
     using Nodes = NodeSet<64>;
 
     Nodes voters{};
-    /// During a membership change by joint consensus, this set holds the voters from before the
-    /// change. At other times it is empty.
+    /// The voters of the old membership, while a membership change by joint consensus is in
+    /// progress. At other times this set is empty.
     Nodes old_voters{};
     /// The nodes that receive the log but do not count towards a quorum.
     Nodes learners{};

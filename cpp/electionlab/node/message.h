@@ -84,8 +84,8 @@ struct CommandTraits<std::variant<Kinds...>> {
     }
 };
 
-/// Validates a command. `name` must be the name of an entry in `kinds`, and `fields` must match
-/// that entry's fields. Throws `InvalidArgument` otherwise.
+/// Checks that `name` and `fields` form a valid command for a protocol, and throws
+/// `InvalidArgument` if they do not. `kinds` describes the commands that the protocol accepts.
 void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
                    const Value& fields);
 

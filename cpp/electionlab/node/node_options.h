@@ -28,10 +28,11 @@ struct ClusterOptions {
     /// The names of the services, such as a lease manager. A service is a simulated node that is
     /// not a member of the cluster. The ids of the services follow those of the members.
     [[nodiscard]] std::vector<std::string> services() const;
-    /// Returns a node's options with `changes` applied. Throws `InvalidArgument` if a new value is
-    /// invalid, or if a changed option must be the same at all nodes. If the node is `running`,
-    /// this function also rejects options that may change only while the node is down. The error
-    /// message begins with `name`.
+    /// Returns the node's options `before` with `changes` applied. Throws `InvalidArgument`, with a
+    /// message that begins with `name`, in these cases:
+    ///  - A new value is invalid.
+    ///  - A changed option must be the same at all nodes.
+    ///  - The node is `running`, but a changed option may change only while the node is down.
     [[nodiscard]] NodeOptions changed(const NodeOptions& before, const Value& changes, bool running,
                                       const std::string& name) const;
     /// Parses per-node options such as {"2": {"pre_vote": true}, "lease manager": {...}}. A null

@@ -5,8 +5,8 @@
 //                  request.term, from);
 //
 // A trace stores and hashes only the note's id and fields, and programs read only these two parts.
-// The human-readable sentence is produced when the trace is displayed, so it can be reworded at any
-// time.
+// The human-readable sentence is produced when the trace is displayed. Rewording the sentence
+// therefore changes no hash and breaks no program.
 //
 // A field holds an integer. If the field's name is followed by `:node`, the integer is a node id. A
 // note that does not start with an id in brackets gets the id `free_text`. Write `{{` for a literal
@@ -114,8 +114,9 @@ struct Note {
     /// Returns the note's text with the field values filled in, for example "grants its vote in
     /// term 3 to node 2".
     [[nodiscard]] std::string sentence() const;
-    /// Adds this note to `row`, which is one entry of a trace file. The keys are `note` (the id),
-    /// `fields` and `node_fields`, and empty ones are left out. The fields are sorted by name, so
+    /// Adds this note to `row`, a dictionary that becomes one entry of a trace file. The key `note`
+    /// holds the note's id, `fields` holds the field values, and `node_fields` names the fields
+    /// that are node ids. Keys with empty values are left out. The fields are sorted by name, so
     /// that reordering them in the note's text does not change the file.
     void add_to(Value::Dict& row) const;
 

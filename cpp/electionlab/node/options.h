@@ -1,5 +1,5 @@
-// A protocol describes its options once. Parsing, printing, the documentation and the Python
-// classes all use that description.
+// Each protocol lists its options once, in a `describe` function like the one below. Parsing,
+// printing, the documentation and the Python classes are all derived from that list.
 //
 //     struct RaftOptions {
 //         DurationRange election_timeout{ms(150), ms(300)};
@@ -200,9 +200,10 @@ std::vector<std::string> option_warnings(const Options& options) {
     }
 }
 
-/// Returns a warning if heartbeats are too rare to prevent timeouts, because such a cluster would
-/// hold elections forever. `silence` is the timeout after which followers suspect the leader, and
-/// `name` is the name of its option. The heartbeat `interval` should be shorter than that timeout.
+/// Returns a warning if the heartbeat `interval` is not shorter than the followers' timeout. With
+/// such settings, followers time out although the leader is alive, so the cluster would hold
+/// elections forever. `silence` is the followers' timeout, and `name` is the name of the option
+/// that sets it.
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {
@@ -220,8 +221,9 @@ std::vector<std::string> late_heartbeats(Duration interval, std::string_view nam
             ", so followers may suspect a leader that is alive"};
 }
 
-/// Parses a dictionary of options, using defaults for missing ones. Throws `InvalidArgument` for a
-/// bad or unknown entry. The caller must then call `validate`.
+/// Parses a dictionary of a protocol's options, and uses the defaults for missing options. Throws
+/// `InvalidArgument` for a malformed or unknown entry. This function does not apply the protocol's
+/// own rules, so the caller must call `validate` on the result.
 template <class Options>
 EL_SMALL Options options_from_value(const Value& value) {
     Options options;

@@ -1,7 +1,7 @@
 // Defines the two kinds of safety condition that a protocol can declare. An invariant compares one
-// node's state before and after an event. A property is a condition on all nodes at one moment.
-// Both the simulator and the model checker test them. Election safety is the same for all
-// protocols, so it has its own file, election_safety.h.
+// node's state before and after an event. A property is a condition on all nodes at one moment. The
+// simulator and the model checker both test invariants and properties. Election safety is not
+// declared by each protocol, because it is the same for all of them (see election_safety.h).
 #pragma once
 
 #include <cstddef>
@@ -35,8 +35,8 @@ struct Invariant {
 /// Describes what has changed since the last successful check of the safety properties, so that the
 /// next check can skip unchanged nodes.
 struct Change {
-    /// If only one node has handled an event, this is its id. It is `no_node` if any node may have
-    /// changed.
+    /// The only node that has handled an event since the last check, or `no_node` if any node may
+    /// have changed.
     NodeId node = no_node;
     /// Whether the disk, role, leader or epoch of `node` may have changed. If false, only the
     /// node's memory has changed.
@@ -57,8 +57,9 @@ class AllStates {
         return each_ != nullptr ? static_cast<const std::byte*>(each_[node - 1]) + offset_
                                 : first_ + stride_ * (node - 1);
     }
-    /// Returns the states of an inner protocol that another protocol wraps. Each node's inner state
-    /// begins `offset` bytes into its outer state.
+    /// Returns the states of an inner protocol, such as an election protocol that is wrapped in a
+    /// workload. Each node's inner state begins `offset` bytes after the start of that node's whole
+    /// state.
     [[nodiscard]] AllStates inner(std::size_t offset) const {
         AllStates states = *this;
         if (each_ != nullptr) {
@@ -113,7 +114,8 @@ class AllNodes {
         return states_.change().node == no_node || states_.change().node == node;
     }
     /// Whether the node's disk, role, leader or epoch may have changed since the last successful
-    /// check. The answer is reliable only if handlers call `persist` whenever they change the disk.
+    /// check of the safety properties. The engine learns of a disk change only through `persist`,
+    /// so the answer is wrong if a handler changes the disk without that call.
     [[nodiscard]] bool observable_changed(NodeId node) const {
         return changed(node) && states_.change().observable;
     }
@@ -121,9 +123,11 @@ class AllNodes {
     /// successful check.
     [[nodiscard]] bool observable_changed() const { return states_.change().observable; }
     /// Returns whether `holds(node)` is true for every member. To save time, this function skips
-    /// members that have not changed since the last successful check. `holds` may therefore read
-    /// only the node's own state and `View`, and the disk of `service` if one is given. As an
-    /// exception, `holds` may compare the node with other nodes if the comparison is symmetric.
+    /// members that have not changed since the last successful check. Skipping is correct only if
+    /// `holds` reads nothing but the following:
+    ///  - the node's own state and `View`,
+    ///  - the disk of `service`, if one is given,
+    ///  - other nodes, in a comparison that gives the same result from either node's side.
     template <class Holds>
     [[nodiscard]] bool every_member(const Holds& holds, NodeId service = no_node) const {
         const NodeId only = states_.change().node;

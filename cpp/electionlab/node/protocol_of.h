@@ -1,8 +1,9 @@
 // Adapts a concrete protocol struct (see protocol.h) to the engine's type-erased interface,
 // `AnyProtocol`.
 //
-// Only the protocol's own source file includes this header, so that the handlers can be inlined
-// into the adapter. That file registers the protocol like this:
+// Only a protocol's own source file includes this header. The handlers and the adapter are then
+// compiled together, so the handlers can be inlined. That source file registers the protocol like
+// this:
 //
 //     EL_PROTOCOL(bully, Bully)
 #pragma once
@@ -286,9 +287,10 @@ class ProtocolOf final : public AnyProtocol {
         return static_cast<const PContext&>(context);
     }
 
-    // Runs a handler, and returns the node's new role, leader and epoch. It also sets a flag in
-    // `effects` if the handler sends messages from a changed disk state, because the engine must
-    // then check the invariants.
+    // Runs a handler, and returns the node's new role, leader and epoch. If the handler sends
+    // messages and the node's disk has changed since it last sent any, other nodes can observe the
+    // change. This function then sets `publishes_disk` in `effects`, so that the engine checks the
+    // invariants.
     template <class Handler>
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {

@@ -19,11 +19,12 @@ enum class TimeoutPolicy : std::uint8_t {
     redrawn_each_tick,
     /// The node runs a periodic ticker, and the timer fires after a random whole number of ticks.
     quantised,
-    /// The timeout is drawn whenever the timer is armed, and is rounded to whole ticks, as in
-    /// LogCabin. The shortest and the longest value are therefore half as likely as the others.
+    /// The timeout is drawn whenever the timer is armed, and is rounded to the nearest whole tick,
+    /// as in LogCabin. The shortest and the longest timeout are half as likely as the others,
+    /// because draws are rounded to them from only one side.
     rounded,
-    /// Like `quantised`, but the number of ticks is drawn again only when the term changes or the
-    /// node restarts, as in etcd.
+    /// The timer fires after a random whole number of ticks, as with `quantised`. However, that
+    /// number is drawn again only when the term changes or the node restarts, as in etcd.
     quantised_per_term,
 };
 

@@ -40,9 +40,9 @@ void for_each_instant(T& value, Visit&& visit) {
 }
 
 /// Matches protocols that declare which of their fields hold epochs (terms or ballot rounds).
-/// `P::is_epoch` takes the name of a struct and the name of a field. Adding the same number to
-/// every nonzero epoch must not change the protocol's behaviour. An epoch of 0 means "none" and is
-/// never shifted.
+/// `P::is_epoch` takes the name of a struct and the name of a field. The model checker may add the
+/// same number to all epochs of a state, so such a shift must not change the protocol's behaviour.
+/// An epoch of 0 means "none" and is never shifted.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;

@@ -87,8 +87,9 @@ void SessionOptions::validate() const {
 // --- the tree ------------------------------------------------------------------------------------
 
 Stat Znode::stat() const {
-    // `cversion` counts both creations and deletions of children. There have been `creates`
-    // creations and `creates - children` deletions, so the sum is `2 * creates - children`.
+    // ZooKeeper's `cversion` counts how often a child was created or deleted. This znode has had
+    // `creates` children in total and has `children` left, so `creates - children` were deleted.
+    // Creations and deletions add up to `2 * creates - children`.
     return {czxid, mzxid, pzxid, version, 2 * creates - children, owner, children};
 }
 
@@ -229,8 +230,8 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
         }
         db_ = std::move(after);
     }
-    // Only a transaction that changed something gets a zxid. A transaction changes nothing if it
-    // failed or if it only checked versions.
+    // Use up the new transaction id (zxid) only if the transaction changed the tree. A transaction
+    // changes nothing if it failed or if it only checked versions.
     if (!changes.empty()) {
         db_.zxid = zxid;
         work_.persist = true;
@@ -395,8 +396,9 @@ void Service::on(NodeId client, const Connect& m) {
     restore_watches(*c, m);
 }
 
-// Returns the connection to which a request belongs, and renews the session. If the request came
-// over an outdated connection, sends ConnectionClosed to the client and returns null.
+// Returns the connection to which a request belongs, and restarts the timeout of the client's
+// session. If the session has ended or the request's connection is outdated, sends ConnectionClosed
+// to the client and returns null.
 Connection* Service::connection_of(NodeId client, const Call& call) {
     Connection* const c = find(call.session);
     if (c == nullptr || call.connection != c->number) {
@@ -418,8 +420,9 @@ template <class RequestType>
 void Service::on(NodeId client, const RequestType& m) {
     Connection* c = connection_of(client, m.call);
     if (c == nullptr || m.call.xid != c->taken + 1) {
-        // Drop the request if its connection is outdated or its sequence number is not the next
-        // one. In the second case, the request is a duplicate or an earlier request is missing.
+        // Drop the request if its connection is outdated. Also drop it if its sequence number (xid)
+        // is not the next one, because the request is then a duplicate or has overtaken an earlier
+        // request.
         return;
     }
     c->taken = m.call.xid;
@@ -432,8 +435,8 @@ void Service::on(NodeId client, const RequestType& m) {
                 .children = {}};
     answer(*c, m, reply);
     c = find(m.call.session);
-    // Number the reply only now, so that the client delivers it after the watch events that the
-    // request caused.
+    // The client delivers replies and watch events in the order of their sequence numbers. The
+    // reply gets its number only now, so that it follows the watch events that the request caused.
     reply.order = c == nullptr ? 0 : ++c->sent;
     reply.zxid = db_.zxid;
     if (c != nullptr) {
@@ -572,7 +575,8 @@ void SessionClient::ask(Request request) {
             work_.sends.emplace_back(std::move(m));
         },
         request);
-    // A request renews the session just as a ping does, so the next ping can wait.
+    // Restart the ping timer. A request keeps the session alive just as a ping does, so no ping is
+    // needed for another interval.
     work_.ping = options_.ping_timer();
 }
 
@@ -633,8 +637,8 @@ void SessionClient::on(const ConnectionClosed& m) {
     }
 }
 
-// A Pong resets the read timeout only if the service has received all requests, and the client has
-// received all replies and watch events.
+// Resets the read timeout, but only if the Pong shows that no request, reply or watch event is
+// missing. After a lost message, the client therefore times out and reconnects.
 void SessionClient::on(const Pong& m) {
     if (c_.link == ClientState::connected && m.session == c_.session &&
         m.connection == c_.connection && m.complete && m.sent == c_.received) {

@@ -44,8 +44,8 @@ namespace electionlab::coordination {
 
 /// A transaction id. Transactions are numbered in order, without gaps.
 using Zxid = std::int64_t;
-/// A session's id, which is the id (zxid) of the transaction that created the session. No id is
-/// therefore used twice. 0 means no session.
+/// A session's id, or 0 for no session. It equals the id (zxid) of the transaction that created the
+/// session, so no two sessions have the same id.
 using SessionId = std::int64_t;
 
 inline constexpr std::int64_t any_version = -1;
@@ -90,8 +90,8 @@ struct Stat {
 /// Opens a new session if `session` is 0, and otherwise reconnects to that session.
 struct Connect {
     SessionId session = 0;
-    /// How many times the client's node has started. This number identifies outdated messages
-    /// from before a restart.
+    /// How many times the client's node has started. The service repeats this number in its answer,
+    /// so that the client can ignore answers to requests from before a restart.
     std::int64_t life = 0;
     std::int64_t connection = 0;  ///< the number of connection attempts since the client started
     Zxid last_zxid = 0;           ///< the latest zxid that the client has seen
@@ -210,8 +210,9 @@ struct Pong {
     std::int64_t sent = 0;
     EL_FIELDS(Pong, session, connection, complete, sent)
 };
-/// The answer to a request. `order` is a sequence number that replies share with watch events. The
-/// client delivers both to the protocol in that order.
+/// The service's answer to a request. The service numbers the replies and watch events of a
+/// connection in one sequence, and `order` is this reply's number. The client passes replies and
+/// watch events to the protocol in that order.
 struct Reply {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -294,8 +295,9 @@ struct SessionOptions {
     [[nodiscard]] std::int64_t session_ticks() const {
         return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
     }
-    /// ZooKeeper's client drops a connection that has been silent for 2/3 of the session timeout.
-    /// The client pings twice within that time.
+    /// Returns how long the client waits for a silent service before it drops the connection. As in
+    /// ZooKeeper's client, this is 2/3 of the session timeout. By default, the client pings twice
+    /// within that time.
     [[nodiscard]] Duration read_timeout() const { return {session_timeout.ns * 2 / 3}; }
     [[nodiscard]] TimerSpec ping_timer() const {
         return ping_interval.max.ns > 0 ? TimerSpec::between(ping_interval)
@@ -429,8 +431,9 @@ class Service {
 
 // --- the client ----------------------------------------------------------------------------------
 
-/// The state of a client's session, as in ZooKeeper's client library. A session may alternate
-/// between `connecting` and `connected`, and ends only when the service sends Expired.
+/// The state of a client's session, as in ZooKeeper's client library. A lost connection only moves
+/// the client from `connected` back to `connecting`. The client considers the session ended only
+/// when the service sends Expired.
 enum class ClientState : std::uint8_t { none, connecting, connected };
 
 /// A reply or watch event that may have arrived out of order. The client buffers it until all

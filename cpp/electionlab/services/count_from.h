@@ -1,5 +1,6 @@
-// Defines the moment from which a lease holder counts the duration of its lease. The choice matters
-// because the lease really expires by the clock of the node that granted it.
+// Defines the moment from which a lease holder counts the duration of its lease. The node that
+// grants the lease counts the same duration on its own clock. If the holder starts counting later
+// than that node, it may keep using a lease that has expired.
 #pragma once
 
 #include <cstdint>
@@ -8,8 +9,8 @@
 namespace electionlab {
 
 /// Says whether a lease holder counts the lease's duration from sending its request or from
-/// receiving the reply. Only `sending` is safe, because the granting node may have started the
-/// lease right after the request was sent.
+/// receiving the reply. Only `sending` is safe. The granting node starts the lease before the reply
+/// arrives, so with `receiving` the holder may keep using a lease that has expired.
 enum class CountFrom : std::uint8_t { sending, receiving };
 
 }  // namespace electionlab

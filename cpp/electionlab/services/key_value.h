@@ -66,9 +66,9 @@ struct LeaseGrantReply {
 };
 struct LeaseKeepAlive {
     LeaseId lease = no_lease;
-    /// The send time on the client's clock. The reply repeats it, so that the client knows which
-    /// request is answered. The real etcd needs no such field, because its replies arrive in the
-    /// order of the requests.
+    /// The time at which the client sent this request, on the client's clock. The reply repeats
+    /// this time, so that the client knows which request the reply answers. The real etcd needs no
+    /// such field, because its replies arrive in the order of the requests.
     Instant sent_at;
     EL_FIELDS(LeaseKeepAlive, lease, sent_at)
 };
@@ -102,8 +102,9 @@ struct RangeReply {
 };
 
 enum class Then : std::uint8_t { put, erase };
-/// A conditional write. If the key's create revision equals `create_revision`, the transaction puts
-/// or deletes the key. Otherwise it only reads the key. A missing key has create revision 0.
+/// A conditional write, as in an etcd transaction. If the stored key was created at revision
+/// `create_revision`, the transaction puts or deletes the key. Otherwise it only reads the key. A
+/// `create_revision` of 0 requires that the key does not exist.
 struct Txn {
     std::int64_t request = 0;
     std::string key;
@@ -218,18 +219,21 @@ struct Service {
     std::vector<Connection> connections;
     EL_FIELDS(Service, started, watches, expiries, connections)
 
-    /// Accepts a request only if its sequence number is higher than all earlier ones from this
-    /// client. Records the number of an accepted request.
+    /// Returns whether the service should handle a client's request. It does so only if the
+    /// sequence number `request` is higher than all earlier ones from this client, so duplicate and
+    /// overtaken requests are dropped. Records the number of an accepted request.
     bool accept_request(NodeId client, std::int64_t request);
     /// Sets the lease's expiry time to `ends`.
     void renew(LeaseId id, Instant ends);
     void drop(LeaseId id);
-    /// Gives every lease its full TTL plus `extend`, as etcd does when a server becomes leader.
+    /// Restarts every lease, so that it expires after its full TTL plus `extend`. etcd does the
+    /// same when a server becomes leader.
     void promote(const Store& store, Instant now, Duration extend);
     /// Returns the leases that have expired by `now`.
     [[nodiscard]] std::vector<LeaseId> expired(Instant now) const;
-    /// The service checks for expired leases every `interval`. Returns the time of the first check
-    /// that will find an expired lease, or `never` if there are no leases.
+    /// Returns when the service will next notice an expired lease. The service checks the leases
+    /// only every `interval`, so this is the first check at or after the earliest expiry. Returns
+    /// `never` if there are no leases.
     [[nodiscard]] Instant next_poll(Duration interval) const;
 
     /// Creates a watch, and sends the client all events since the watch's start revision. Does
@@ -248,7 +252,8 @@ struct Service {
         notify(store, watches.back(), effects);
     }
     void cancel(NodeId client, std::int64_t watch);
-    /// Sends the owner of each watch all matching events that it has not been sent yet.
+    /// Sends each watching client the events that match its watch and have not been reported to it
+    /// yet.
     template <class Effects>
     void notify(const Store& store, Effects& effects) {
         for (Watch& watch : watches) {
@@ -257,8 +262,9 @@ struct Service {
     }
 
  private:
-    /// Cancels the client's existing watch with the same id as `asked`, and returns true. If the
-    /// existing watch came from a newer request, keeps that watch and returns false.
+    /// Makes room for the watch `asked` by cancelling the client's existing watch with the same id,
+    /// and returns true. If the existing watch came from a newer request, `asked` is outdated. This
+    /// function then changes nothing and returns false.
     bool replace_watch(NodeId client, const WatchCreate& asked);
     template <class Effects>
     static void notify(const Store& store, Watch& watch, Effects& effects) {

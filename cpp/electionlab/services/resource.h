@@ -30,8 +30,9 @@ enum class Fencing : std::uint8_t {
     /// The resource refuses a request if its fencing token is lower than the highest token seen so
     /// far. The fencing token is the leader's epoch.
     token,
-    /// Each new leader first takes over the resource and gets the next takeover number. The
-    /// resource refuses writes that do not carry the latest takeover number.
+    /// The resource numbers its leaders itself. Each new leader first sends a TakeOver request, and
+    /// gets the next takeover number in reply. The resource refuses writes that do not carry the
+    /// latest takeover number.
     takeover,
 };
 
@@ -114,13 +115,13 @@ struct Resource {
     /// The number of writes that the resource accepted from an old leader after a new leader had
     /// taken over.
     std::int64_t stale = 0;
-    /// The number of accepted writes that repeated a job. Such a job had already been done under a
-    /// different leadership.
+    /// The number of accepted writes for a job that had already been done by another leader, or by
+    /// the same node in an earlier period as leader.
     std::int64_t repeated = 0;
     /// The number of accepted writes whose fencing token was below the highest token seen.
     std::int64_t lower_tokens = 0;
-    /// Records who did each recent job, starting with the latest job. Each entry is the number that
-    /// the writing leader got when it took over the resource.
+    /// Records which leader did each recent job, starting with the latest job. A leader is
+    /// identified by the sequence number that it got when it took over the resource.
     std::vector<std::int64_t> done_by;
 
     EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,

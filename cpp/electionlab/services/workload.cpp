@@ -29,8 +29,8 @@ struct OwnMemory {
     Work work;
     EL_FIELDS(OwnMemory, view, work)
 };
-/// A message between a leader and the shared resource. For a message of the election protocol, this
-/// variant is empty (`monostate`).
+/// The workload's part of a message. It holds a message between a leader and the shared resource,
+/// or is empty (`monostate`) if the message belongs to the election protocol.
 using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
 
 /// The `ValueType` of a disk, memory or message that has two parts. One part belongs to the
@@ -195,16 +195,18 @@ class EffectsWithWorkload final : public EffectBuffer {
     std::unique_ptr<EffectBuffer> election_;
 };
 
-// This struct is the first base class of `WithWorkload`. The second base class, `AnyProtocol`,
-// refers to these members, so they must be constructed first.
+// Holds the value types of the combined disk, memory and messages. The constructor of `AnyProtocol`
+// needs these types, so `WithWorkload` inherits from this struct before it inherits from
+// `AnyProtocol`. Ordinary members would be constructed too late.
 struct Types {
     explicit Types(const AnyProtocol& election)
         : disks(election.disk_type(), true),
           memories(election.memory_type(), false),
           messages(election.message_type(), election.describe().messages.size()) {}
 
-    // The workload's fields come first in the disk and last in the memory. The election protocol's
-    // disk and memory are therefore adjacent, as its handlers expect.
+    // A node's state is laid out in this order: workload disk, election disk, election memory,
+    // workload memory. The two election parts must be adjacent, because the election protocol's
+    // handlers access them as one `State` struct.
     CombinedType<OwnDisk> disks;
     CombinedType<OwnMemory> memories;
     MessageType messages;
@@ -497,8 +499,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         return view(state, context);
     }
 
-    // Calls `use` with a context for the wrapped election protocol. That protocol does not know
-    // about the shared resource, so `actors` (the number of members and services) is one lower.
+    // Calls `use` with a context for the wrapped election protocol. The election protocol does not
+    // know about the shared resource, so its context counts one simulated node fewer in `actors`.
     template <class Use>
     void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];

@@ -1,12 +1,13 @@
 // Adds a workload to a protocol, so that its leaders do jobs and write the results to a shared
 // resource.
 //
-// The workload adds one simulated node, the shared resource, and gives every member a worker. A
-// worker knows only whether its own node believes that it is the leader. When the node becomes
-// leader, the worker takes over the resource, does one job after another, and writes each result.
-// The worker checks its node's leadership before it starts a job and before it writes. No real
-// program can check more than that. A replaced leader therefore still writes if it was paused or
-// has not yet heard of the new leader.
+// The workload adds one simulated node, the shared resource, and gives every member a worker. When
+// a member becomes leader, its worker takes over the resource, does one job after another, and
+// writes each result.
+//
+// Before each job and each write, the worker checks that its own node still believes that it is the
+// leader. Like a real program, the worker cannot know whether that belief is still true. A replaced
+// leader therefore still writes if it was paused or has not yet heard of the new leader.
 //
 // All invariants and properties of the election protocol are still checked.
 #pragma once
