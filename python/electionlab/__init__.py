@@ -26,12 +26,12 @@ import lazy_loader
 
 _load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
-# `from electionlab import *` leaves out the submodules, because importing `plot` fails unless the
-# optional Matplotlib is installed.
+# Leave the submodules out of `__all__`. Otherwise `from electionlab import *` would import `plot`,
+# which fails if the optional Matplotlib is not installed.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
 # If a user asks for an unknown name, the error suggests a similar name from these submodules. The
-# other submodules are not searched, because listing their names needs expensive imports.
+# other submodules are not searched, because they are slow to import.
 _SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
 
 

@@ -64,7 +64,7 @@ MessageLike = int | str | PendingEvent
 
 
 class Action(dict[str, Any]):
-    """A fault or other change for a cluster, such as ``el.actions.crash(1)``.
+    """A description of a fault or other change to a cluster, such as ``el.actions.crash(1)``.
 
     Pass the action to ``Cluster.act`` to perform it.
     """
@@ -150,7 +150,7 @@ def _action(kind: str, **entries: Any) -> Action:
 
 
 def _lose_disk_entry(lose_disk: bool) -> Any:
-    """Returns the value to store in an action for the argument ``lose_disk``.
+    """Returns the value that a crash or restart action stores for its argument ``lose_disk``.
 
     False is the default, so it becomes None and the action omits it. Any other value is returned
     unchanged, so that the engine can reject a value that is not a boolean.
@@ -280,7 +280,7 @@ def heal(
     *,
     both_ways: bool = False,
 ) -> Action:
-    """Restores the cut links from the senders to the receivers. By default, restores all links.
+    """Restores the cut links from the senders to the receivers, or all links by default.
 
     Args:
         sender: One or more nodes. Omit both ends to restore every link.
@@ -338,7 +338,7 @@ def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
 def _message(
     message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
 ) -> dict[str, Any]:
-    """Returns the fields of an action that tell the engine which in-flight message is meant."""
+    """Returns the part of an action that identifies a message in flight, such as one to drop."""
     if isinstance(message, str):
         ends = {"sender": sender, "receiver": receiver}
         return {"message": message} | {
@@ -565,7 +565,7 @@ def when(
     message: str | None = None,
     occurrence: int = 1,
 ) -> Action:
-    """Schedules an action to happen immediately after the event that meets a condition.
+    """Schedules an action to happen as soon as a condition is met, such as a change of role.
 
     Args:
         action: What to do. Its node may be ``"trigger"``, the node that met the condition.

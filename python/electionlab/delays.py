@@ -147,7 +147,7 @@ def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
 
 @explained
 def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
-    """A delay that follows a cumulative histogram, as Prometheus exports it.
+    """A delay whose distribution is given by a cumulative histogram, such as one from Prometheus.
 
     ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100
     at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half of its upper
@@ -168,9 +168,9 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
         if count < before or not count.is_integer():
             raise bad
         end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        # Turn each non-empty bucket into two points of the cumulative distribution, one for each
-        # end. Move each point inwards by a quarter of a sample, so that neighbouring buckets never
-        # use the same probability as a key of `times`.
+        # Add two points to the cumulative distribution for each non-empty bucket, one for each end.
+        # A bucket ends at the same probability at which the next bucket starts, but the keys of
+        # `times` must differ. So move each point into its bucket by a quarter of a sample.
         if count > before:
             times[(before + 0.25) / total] = start
             times[(count - 0.25) / total] = end

@@ -85,7 +85,9 @@ def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """Defines each simulation (trial) of a sweep: its faults, its measured part and its end.
+    """A scenario for a parameter sweep, which simulates it many times. Each run is a trial.
+
+    The experiment defines which faults occur, when measuring starts, and when a trial ends.
 
     Attributes:
         until: What ends a trial after its last action. With "agreed", every live node must follow
@@ -98,8 +100,8 @@ class Experiment:
     #: True if each simulation of the sweep is driven from Python through a `Cluster`. False if the
     #: simulations run entirely inside the C++ engine.
     in_python: ClassVar[bool] = False
-    #: The names of the values that are measured in each simulation of the sweep. None means that
-    #: the user's function chooses the names.
+    #: The names of the values that are measured in each simulation of the sweep. It is None for a
+    #: `custom` experiment, because the user's function decides what to measure.
     measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
 
     until: str = "agreed"
@@ -137,14 +139,14 @@ class Experiment:
         return whole_number("leader", leader, 1, protocol.nodes) if leader else None
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """Returns the actions of one simulation as (time, action) pairs.
+        """Returns the experiment's faults and other actions as (time, action) pairs.
 
         Each time is in ms, and is either a number or a (low, high) range.
         """
         return []
 
     def measured(self) -> tuple[int, bool]:
-        """Returns (index, only_leaderless), which say when and whether a simulation is measured.
+        """Says when measuring starts in each simulation, as a pair (index, only_leaderless).
 
         Measuring starts at the action with this index in `moments`, or at time 0 if the index is
         -1. If ``only_leaderless`` is true, the simulation is measured only if that action leaves
@@ -233,7 +235,7 @@ class WithLeader(Experiment):
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
-        """Makes measuring start at the fault, and only if the fault leaves no leader."""
+        """Starts measuring at the fault. Skips simulations that still have a leader after it."""
         return 0, True
 
 
@@ -287,7 +289,7 @@ class Pause(WithLeader):
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Partition(WithLeader):
-    """Cuts off the leader together with a minority, and later heals the partition.
+    """Partitions the network with the leader on the minority side, and later heals it.
 
     The old leader may keep acting as leader, and ``elected_ms`` starts counting only when no leader
     is left. The measures ``no_majority_leader_ms`` and ``split_brain_ms`` are therefore more useful
@@ -333,7 +335,7 @@ class Partition(WithLeader):
         return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
 
     def measured(self) -> tuple[int, bool]:
-        """Makes measuring start when the links are cut, even if a leader remains."""
+        """Starts measuring when the links are cut, whether or not a node still acts as leader."""
         return 0, False
 
 
@@ -452,7 +454,7 @@ class _FunctionExperiment(Experiment):
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """A dict of all parameters that a sweep can vary, including the user function's."""
+        """The parameters that a sweep can vary: the experiment's own and those of its function."""
         own = {
             f.name: getattr(self, f.name)
             for f in dataclasses.fields(self)
@@ -461,7 +463,7 @@ class _FunctionExperiment(Experiment):
         return {**own, **self.given}
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with changed parameters, which may include the user function's."""
+        """Returns a copy in which some parameters of the experiment or its function are changed."""
         names = {f.name for f in dataclasses.fields(self)} - {"given", "function", "actions"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -546,7 +548,10 @@ class Schedule(_FunctionExperiment):
         return self._read()
 
     def measured(self) -> tuple[int, bool]:
-        """Returns (index of the action at which measuring starts, ``lost_leader_only``)."""
+        """Says when measuring starts, and whether to skip simulations that keep their leader.
+
+        See `Experiment.measured` for the format of the result.
+        """
         return -1 if self.measure_from is None else self.measure_from, self.lost_leader_only
 
 
@@ -573,7 +578,7 @@ class Custom(_FunctionExperiment):
         check_parameters(self.kind, self.function, self.given, taken=1)
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with changed parameters, which may include the user function's."""
+        """Returns a copy in which some parameters of the experiment or its function are changed."""
         names = {"until", "horizon_ms", "leader"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}

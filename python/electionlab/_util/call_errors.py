@@ -122,7 +122,7 @@ def _signature_mismatch(
 def _wrong_type(
     function: Callable[..., Any], args: Sequence[Any], given: Mapping[str, Any], error: Exception
 ) -> str | None:
-    """Returns an error message about the first argument that does not match its annotation.
+    """Returns an error message about the first argument that does not match its type annotation.
 
     Returns None if there is no such argument, or if ``error`` already names an argument.
     """
@@ -130,8 +130,8 @@ def _wrong_type(
     try:
         bound = signature.bind(*args, **given).arguments
     except TypeError:
-        # The function accepts keywords that its signature does not list, so the arguments cannot be
-        # matched to annotations.
+        # The call passed keywords that the function accepts but does not list in its signature. The
+        # arguments then cannot be matched to type annotations, so report no type error.
         return None
     if isinstance(error, ValueError) and re.match(r"[\w.\[\]'\"-]+(=|: )", str(error)):
         # The message starts with "name=" or "name: ", so it already names the invalid argument.
@@ -174,7 +174,7 @@ def _listed(names: Sequence[str]) -> str:
 
 
 def _documented(described_by: object, argument: str) -> str:
-    """Returns the description of an argument from a docstring, or "" if there is none."""
+    """Returns the description of an argument in the docstring of ``described_by``, or ""."""
     text = inspect.getdoc(described_by) or ""
     found = re.search(rf"^ +{argument}: (.*(?:\n {{8,}}.*)*)", text, re.MULTILINE)
     return f": {' '.join(found[1].split())}" if found else ""

@@ -24,8 +24,9 @@ CountCallback = Callable[[int, int], object]
 #: By default, a progress bar appears only after a task has run for this many seconds.
 BAR_DELAY_S = 2.0
 
-#: Holds the function that refreshes the progress bar of the running task, or None if no task is
-#: running. A nested task calls that function instead of showing a second bar.
+#: Holds a function that refreshes the current progress bar, or None if no task is reporting
+#: progress. If one task starts another, the inner task calls this function instead of showing a
+#: second bar.
 _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
 
 
@@ -79,11 +80,11 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
         # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
-    # Pass the width explicitly, because tqdm prints nothing if a terminal does not report its
-    # width.
+    # Give tqdm the terminal's width, with a fallback value from `shutil`. On its own, tqdm prints
+    # nothing in a terminal that does not report its width.
     columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
-    # Redraw the bar only rarely if stderr is redirected to a file, because every redraw would stay
-    # in the file.
+    # If stderr is redirected to a file, every redraw of the progress bar stays in that file. So
+    # redraw the bar only every 10 s in that case, unless the user explicitly asked for a bar.
     interactive = sys.stderr.isatty() or columns is None or not delayed
     return tqdm(
         leave=False, delay=1e-9, ncols=columns, mininterval=0.1 if interactive else 10.0, **options
@@ -161,8 +162,8 @@ def ctrl_c() -> Iterator[threading.Event]:
     try:
         yield pressed
     finally:
-        # `before` is None if the previous handler was installed from C. Python cannot restore such
-        # a handler.
+        # Restore the previous Ctrl-C handler. That is impossible if C code installed the handler,
+        # in which case `before` is None.
         if before is not None:
             signal.signal(signal.SIGINT, before)
 

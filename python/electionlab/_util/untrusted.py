@@ -54,7 +54,7 @@ _BLOCK = 1 << 20
 
 
 class UntrustedFileError(ValueError):
-    """An untrusted file was rejected. The message gives the reason, but not the file's name."""
+    """Raised if an untrusted file is rejected. The message says why, but omits the file's name."""
 
 
 # --- reading --------------------------------------------------------------------------------------
@@ -69,7 +69,8 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
         OSError: The file cannot be read.
     """
     source = path_of("path", path)
-    # Check the type first, because merely opening a device can have side effects.
+    # Check that the path is a regular file before opening it, because merely opening a device can
+    # have side effects.
     require_regular_file(os.stat(source), source)
     flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOCTTY
     with open(os.open(source, flags), "rb") as file:
@@ -301,9 +302,9 @@ class ReplayLimit:
         self._began, self._before = time.thread_time(), _memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
-        """Calls ``work(*args)``, and makes the engine check the limits periodically meanwhile.
+        """Calls ``work(*args)``, and raises an error if the call exceeds the CPU or memory limit.
 
-        The engine checks them even in the middle of a slow simulated event.
+        The engine checks the limits periodically, even in the middle of a slow simulated event.
         """
         return cast("T", _core.run_watched(lambda: work(*args), self.check))
 
@@ -369,5 +370,5 @@ def check_printable(what: str, value: Any) -> None:
 
 
 def for_spreadsheet(text: str) -> str:
-    """Prefixes an apostrophe to text that a spreadsheet would treat as a formula."""
+    """Escapes text that a spreadsheet would run as a formula, by prefixing an apostrophe."""
     return "'" + text if text.lstrip()[:1] in tuple("=+-@＝＋－＠") else text

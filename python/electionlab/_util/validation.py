@@ -23,7 +23,10 @@ T = TypeVar("T")
 
 
 def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") -> str:
-    """Returns text for an error message, such as "did you mean 'a'? Must be one of a, b"."""
+    """Returns the part of an error message that suggests a similar name and lists the valid ones.
+
+    An example is "did you mean 'a'? Must be one of a, b".
+    """
     names = [str(each) for each in known]
     text = given if isinstance(given, str) and given.isprintable() else ""
     near = _core.closest(text, names)
@@ -91,7 +94,7 @@ def above_zero(name: str, value: Any) -> float:
 
 
 def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
-    """Returns ``now_ms + span_ms``, and checks that it does not exceed `MAX_MS`."""
+    """Returns ``now_ms + span_ms``. Raises ValueError if that time is later than `MAX_MS`."""
     end = now_ms + milliseconds(name, span_ms)
     if end > MAX_MS:
         raise ValueError(
@@ -117,7 +120,7 @@ def truth(name: str, value: Any) -> bool:
 
 
 def user_stacklevel() -> int:
-    """Returns the ``stacklevel`` that attributes a warning to the user's calling code."""
+    """Returns the ``stacklevel`` that makes ``warnings.warn`` point at the user's own code."""
     frame, level = sys._getframe(1), 1
     while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] == "electionlab":
         frame, level = frame.f_back, level + 1

@@ -23,12 +23,13 @@ if TYPE_CHECKING:
     from electionlab.debugger.widget import Debugger
     from electionlab.traces.trace import Trace
 
-#: When a run from the model checker is replayed, every message and timer is delayed by this many
-#: ms. The delay is so long that nothing happens on its own. Only the run's steps deliver messages
-#: and fire timers.
+#: The delay in ms of every message and timer while a run from the model checker is replayed. The
+#: delay is so long that no message arrives and no timer fires on its own. The replay can therefore
+#: trigger them in the order that the checker chose.
 NEVER_MS = 4e8
-#: The time in ms between two steps when a run from the model checker is replayed. The value is
-#: arbitrary, because a search without `Timing` gives only the order of the steps.
+#: The simulated time in ms between two steps when a run from the model checker is replayed. The
+#: value is arbitrary, because by default the checker finds only the order of the steps, not their
+#: times.
 STEP_MS = 10.0
 
 
@@ -59,7 +60,8 @@ def state_of(cluster: Cluster) -> CheckedState:
     """Converts a cluster to the `CheckedState` that the checker's predicates receive."""
     actors = range(1, cluster.actors + 1)
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
-    # Use `node_fields` because it returns plain data, even for a protocol written in Python.
+    # Read the nodes with `node_fields` instead of `node`, because `node_fields` returns plain data
+    # even for a protocol written in Python.
     every = [cluster.node_fields(number) for number in actors]
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
@@ -76,10 +78,10 @@ def state_of(cluster: Cluster) -> CheckedState:
 
 @explained
 class ReplayedRun:
-    """Base class of runs that consist of steps, such as deliveries, timeouts and crashes.
+    """Base class of runs that are stored as a list of steps, such as deliveries and crashes.
 
-    The steps are replayed in a special cluster. There, a message arrives or a timer fires only when
-    a step says so.
+    The steps are replayed in a cluster in which nothing happens on its own. A message arrives or a
+    timer fires only when a step says so.
     """
 
     _network = "multiset"
@@ -142,8 +144,8 @@ class ReplayedRun:
         cluster = self._start()
         events = [cluster.event_count]
         for number, step in enumerate(self.steps[:last]):
-            # Advance the clock to the time of this step. A "start" step is the exception, because
-            # all nodes start at time 0.
+            # Advance the clock to the time of this step. Do not advance it for a step that starts a
+            # node, because all nodes start at time 0.
             if step["step"] != "start":
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
@@ -175,7 +177,7 @@ class ReplayedRun:
 
     @property
     def trace(self) -> Trace:
-        """The whole run as a `Trace`. It continues briefly, so that plots show the final state."""
+        """The run as a `Trace`, plus a little idle time so that plots show the final state."""
         cluster = self.cluster()
         cluster.run_for(STEP_MS if self._tick_ms is None else self._tick_ms)
         return cluster.trace
@@ -259,7 +261,7 @@ class Run(ReplayedRun):
         return self._like(self._protocol, [*self.steps, *steps])
 
     def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
-        """Replays this run's steps with another protocol, until a step is not possible.
+        """Replays this run's steps with another protocol, and stops at the first impossible step.
 
         If a step's message is not in flight, another message of the same kind on the same link is
         used. Without `Timing`, a running timer can fire at any moment. With `Timing`, a timer must
@@ -274,8 +276,9 @@ class Run(ReplayedRun):
         other = copy.copy(self)
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
-        # Give this copy the whole list of steps, because `_start` chooses a seed that reproduces
-        # the random choices of all steps.
+        # `begun` serves only to create the other protocol's cluster. It needs all of this run's
+        # steps, because `_start` searches for a seed that reproduces the random choices in those
+        # steps.
         begun.steps = self.steps
         here, there = self._start(), begun._start()
         other.states.append(state_of(there))
@@ -316,12 +319,13 @@ class Run(ReplayedRun):
         return run
 
 
-#: The maximum number of seeds to try when searching for one that reproduces a run's random choices.
+#: Replaying a run from the model checker needs a seed that reproduces the run's random choices.
+#: This is the maximum number of seeds to try.
 _MAX_SEEDS = 1 << 26
 
 
 def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
-    """Finds a seed that makes the simulated nodes repeat the random choices in ``steps``."""
+    """Finds a seed with which the simulator makes the random choices recorded in ``steps``."""
     lives: dict[int, int] = {}
     drawn: dict[int, int] = {}
     draws = []
@@ -399,7 +403,7 @@ def _timer_name(step: Mapping[str, Any]) -> str:
 
 
 def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
-    """Returns the time at which each timer would expire in a normal simulation.
+    """Returns when each timer of a replayed run is really due, by (node, timer name).
 
     A replay delays every timer by `NEVER_MS`, so that delay is subtracted here. Timers of crashed
     and paused nodes are omitted.
@@ -426,7 +430,7 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
-    """Whether the timers of ``there`` allow a "fire" or "tick" step from the original run.
+    """Whether a step that fires a timer or advances time is also possible in another protocol.
 
     ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
     same steps with another protocol. A timer may fire in ``there`` if it is due. It may also fire
@@ -511,8 +515,8 @@ def take(
         elif kind == "duplicate":
             cluster.duplicate(pending)
         else:
-            # In the "duplicating" network model, a message can arrive any number of times. So keep
-            # a copy in flight.
+            # In the "duplicating" network model, a message can arrive any number of times. So
+            # duplicate the message before delivering it, which leaves one copy in flight.
             if network == "duplicating":
                 cluster.duplicate(pending)
             cluster.deliver(pending)

@@ -81,9 +81,9 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: The model checker's time step, or None to check without a model of time. With a time step,
-    #: `in_time_ms` is the normal range of message delays. `late_ms` replaces that range if the
-    #: `Condition` allows late messages.
+    #: The length of the model checker's time step, or None if the check ignores time. If the check
+    #: models time, message delays lie in the range `in_time_ms`. They lie in the range `late_ms`
+    #: instead if the kind of fault (`Condition`) allows late messages.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)
@@ -134,8 +134,8 @@ ROWS: dict[str, _Row] = {
     ),
     "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
-        # Ballot 1003 is node 3's first ballot, so the bound `epoch=1003` lets each of the three
-        # nodes run for election once.
+        # The model checker explores ballots up to `epoch`. Node 3's first ballot is 1003, so this
+        # bound lets each of the three nodes run for election once.
         protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
     ),
     "viewstamped": _Row(
@@ -381,8 +381,8 @@ def matrix(
             for condition in _chosen("conditions", conditions, list(CONDITIONS)):
                 cell = _cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
-                # If the user interrupted the search, return the results so far. The last result
-                # says that its search was stopped.
+                # If the user interrupted the model checker, skip the remaining checks and return
+                # the results so far, including the unfinished one.
                 if cell.result.interrupted:
                     return Matrix(cells)
     return Matrix(cells)

@@ -145,7 +145,8 @@ def _draw_steps(
             continue
         broken = any(step.broken for step in steps)
         (x0, y0), (x1, y1) = places[source], places[target]
-        # Draw an arrow straight if it leads to a column further right, and curved otherwise.
+        # Use a straight arrow for a step to a column further right. Use a curved arrow for a step
+        # within a column or back to an earlier one.
         bend = 0.0 if x1 > x0 else 0.35
         ax.add_patch(
             FancyArrowPatch(

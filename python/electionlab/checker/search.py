@@ -225,7 +225,7 @@ class CheckResult:
         self._report: _core.CheckReport | None = report
 
     def __getstate__(self) -> dict[str, Any]:
-        # Leave out the engine's report, because it cannot be pickled.
+        # Pickle the result without `_report`, because that C++ object cannot be pickled.
         return self.__dict__ | {"_report": None}
 
     def graph(self, limit: int = 60) -> StateGraph:
@@ -343,7 +343,7 @@ def _named(
 
 
 def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
-    """Wraps a user's predicate, so that the engine can pass each state as a plain tuple.
+    """Wraps a user's predicate, to convert the engine's plain tuples to `CheckedState` objects.
 
     The wrapper raises `ValueError` if the predicate returns anything but a boolean.
     """
@@ -679,7 +679,7 @@ class EventualResult:
         return self.exhausted and not self.bounds_hit and not self.violated
 
     def __getstate__(self) -> dict[str, Any]:
-        # Leave out `_unrolled`. It is a bound method of the engine's report, and that report cannot
+        # Pickle the result without `_unrolled`, because it is a method of a C++ object that cannot
         # be pickled.
         return self.__dict__ | {"_unrolled": None}
 
@@ -687,7 +687,7 @@ class EventualResult:
         return f"<EventualResult {self.verdict}, {self.states} states>"
 
     def run(self, rounds: int = 1) -> Run:
-        """Returns the counterexample: the steps of `prefix`, then `cycle` ``rounds`` times.
+        """Returns a run that never reaches the goal: `prefix`, then ``rounds`` copies of `cycle`.
 
         Raises:
             ValueError: No such run was found, or `rounds` is out of range.
@@ -813,8 +813,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # Call `check` only to set up the search, and stop it immediately through the progress callback.
-    # `graph` then explores the states itself.
+    # Only a `CheckResult` can build the graph, so call `check` to get one. The progress callback
+    # stops that search immediately, because `graph` explores the states itself.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(max_states)
 

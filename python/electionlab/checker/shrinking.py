@@ -22,9 +22,9 @@ from electionlab.traces.trace import Trace
 
 Step = dict[str, Any]
 
-#: The kinds of action that are left out when a run is converted to steps for shrinking. A "fire"
-#: action is left out because the firing timer already becomes a step. The other actions change only
-#: timing, which the replay ignores.
+#: To shrink a run, its events are converted to steps that can be replayed. Actions of these kinds
+#: do not become steps. A "fire" action needs no step, because the timer that it fires already
+#: becomes one. The other three actions affect only timing, and the replay ignores their effect.
 _OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
@@ -32,7 +32,7 @@ T = TypeVar("T")
 
 @explained
 class ShrunkRun(ReplayedRun):
-    """A minimal run that breaks an invariant. Removing any one step removes the violation.
+    """A minimal run that breaks an invariant. If any one step is removed, the invariant holds.
 
     Attributes:
         name: The invariant that its last step breaks.
@@ -188,9 +188,10 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
     while len(steps) >= 2:
         size = -(-len(steps) // parts)
         cuts = [(at, min(at + size, len(steps))) for at in range(0, len(steps), size)]
-        # Try to keep only one part, and then to remove only one part (Zeller and Hildebrandt's
-        # "reduce to subset" and "reduce to complement"). With two parts the second attempt is
-        # skipped, because it would repeat the first.
+        # First try each part of the steps on its own. If no part fails, try the list without each
+        # part in turn. (Zeller and Hildebrandt call this "reduce to subset" and "reduce to
+        # complement".) Skip the second stage if there are only two parts, because removing one part
+        # just leaves the other.
         smaller = first(steps[a:b] for a, b in cuts)
         if smaller is not None:
             steps, parts = smaller, 2
@@ -209,7 +210,10 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
 
 
 def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
-    """Returns a sublist of ``steps`` that still fails and from which no step can be removed."""
+    """Returns a minimal sublist of ``steps`` for which ``fails`` is still true.
+
+    Minimal means that ``fails`` becomes false if any single step is removed.
+    """
     return _ddmin(list(steps), lambda some: list(some) if fails(some) else None)
 
 
@@ -281,7 +285,7 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
         )
     steps = _ddmin(steps, trials.violating)
     # Space the steps evenly in time, so that plots are easier to read. Keep the original times if
-    # the evenly spaced steps no longer lead to the violation in the same way.
+    # the new times change the replay, for example so that the violation disappears.
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
     if trials.violating(even) == even:
         steps = even

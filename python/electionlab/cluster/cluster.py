@@ -102,7 +102,7 @@ def make_config(
 
 
 def _state(name: str, text: str) -> Any:
-    """Returns a property that calls the engine's method ``name`` and has the docstring ``text``."""
+    """Turns the C++ engine's method ``name`` into a property with the docstring ``text``."""
     ask = getattr(_core.Cluster, name)
     return property(ask, doc=text)
 
@@ -479,16 +479,17 @@ class Cluster(Interventions, _core.Cluster):
         else:
             fits = protocol is None or isinstance(protocol, Protocol)
             if asked.get("library") and asked["name"] not in PROTOCOLS:
-                # Do not load the protocol's shared library automatically, because an untrusted
-                # trace file could then run code.
+                # The run needs a protocol from a shared library that is not loaded. Ask the user to
+                # load the library, because loading it automatically would let an untrusted trace
+                # file run code.
                 raise ValueError(
                     f"the run used protocol {asked['name']!r} from {asked['library']!r}: load "
                     "that library first, with electionlab.protocols.load_protocol or "
                     "electionlab --load"
                 )
             made = make_protocol(asked["name"], asked["nodes"], asked["options"])
-            # Keep the caller's protocol object if it equals the recorded one, because the caller's
-            # object may be an instance of a subclass.
+            # If the caller passed a protocol that equals the recorded one, use the caller's object.
+            # It may be an instance of a subclass, whereas `made` never is.
             protocol = protocol if protocol == made else made
         if not fits or (protocol.name, protocol.nodes) != (asked["name"], asked["nodes"]):
             written = " written in Python" if asked["in_python"] else ""
@@ -635,8 +636,8 @@ class Cluster(Interventions, _core.Cluster):
         if not callable(observer):
             raise ValueError(f"observer={observer!r}: must be a function of an event")
         self._observers.append(observer)
-        # Replace `step` with a version that notifies the observers. Do so on this instance only, so
-        # that clusters without observers keep the engine's faster method.
+        # Replace `step` with a Python version that notifies the observers. Replace it on this
+        # instance only, so that clusters without observers keep the faster C++ `step`.
         self.__dict__["step"] = self._observed_step
 
         def end() -> None:

@@ -16,11 +16,12 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.traces.trace import Trace
 
-# A message or timer counts as routine if its name starts with one of these prefixes. By default,
-# `narrate` hides a routine event unless the event changes something.
+# Routine messages and timers, such as heartbeats, have names that start with one of these prefixes.
+# By default, `narrate` hides such an event unless the eventhas a notable effect (see
+# `_ROUTINE_ROWS`).
 _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
-# An event can be hidden as routine only if all its trace rows have one of these kinds. A trace row
-# of any other kind means that the event changed something.
+# The kinds of trace rows that a routine event, such as a heartbeat, produces. If an event has a row
+# of any other kind, such as a change of role, `narrate` always shows the event.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 
@@ -60,8 +61,8 @@ def narrate(
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
         for line in _merge_sends(trace, rows, lines):
-            # An indented line has the same time as the event above it, so replace the time with
-            # spaces.
+            # An indented line describes an effect of the event above it and has the same timestamp.
+            # So replace the repeated timestamp with spaces.
             detail = _DETAIL.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:

@@ -103,8 +103,9 @@ class _Comparison:
         self._limit = limit
 
     def poll(self, cluster: Cluster) -> None:
-        """Enforces the CPU and memory limits, and sometimes compares new rows with the file.
+        """Checks a running replay against its CPU and memory limits, and against the file's rows.
 
+        The limits are checked on every call, but the rows are compared only on some calls.
         The comparisons become rarer as the run grows, because each comparison copies the whole
         trace.
         """

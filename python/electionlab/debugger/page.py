@@ -126,16 +126,16 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
 
 
 def _run_block(run: SavedRun) -> str:
-    # Leave out the trace's checksum line, because the HTML page computes the checksum itself when
-    # the reader saves a trace.
+    # Embed the trace in the HTML page without its last line, the checksum. The page computes the
+    # checksum itself when the reader saves the trace.
     *lines, _checksum = run.trace.file_lines()
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
     return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
 
 
 def _engine_blocks() -> str:
-    # Include the colours of every protocol, because the reader may open a trace of any protocol in
-    # the page.
+    # Embed the message colours of all protocols, and not only of this run's protocol, because the
+    # reader may open any other trace file in the page.
     appearances = {
         protocol["name"]: appearance_of([message["name"] for message in protocol["messages"]])
         for protocol in (*_core.catalog(), *_core.catalog_with_workload())

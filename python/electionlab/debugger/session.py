@@ -1,4 +1,4 @@
-"""The Python side of a debugger session. It answers requests from the browser.
+"""The Python side of the debugger, which answers requests from the debugger's web page.
 
 The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a standalone HTML page
 run the same code. This module only validates the arguments, supplies the colours and exports files.
@@ -24,7 +24,7 @@ Positions = Mapping[int, tuple[float, float]]
 
 
 class Session:
-    """A debugging session, which answers the web page's requests and holds the run's branches.
+    """The state behind the debugger's web page. It answers requests and holds the run's branches.
 
     A branch is one alternative history of the run, with its own `Cluster`.
 
@@ -102,7 +102,7 @@ class Session:
         return {"id": request.get("id"), "do": do} | reply
 
     def saved(self, title: str | None = None, name: str = "") -> SavedRun:
-        """Returns the run that the debugger shows as a `SavedRun`, for a standalone HTML page."""
+        """Packs the run that the debugger shows into a `SavedRun`, for a standalone HTML page."""
         trace, recording = self._trace(), self._core.answer({"do": "record"})
         if "error" in recording:
             raise ValueError(recording["error"])

@@ -95,7 +95,10 @@ def by_field(state: Any) -> Any:
 
 
 def is_record(kind: type) -> bool:
-    """Whether ``kind`` is a dataclass whose instances can be copied through ``__dict__``."""
+    """Whether ``kind`` is a simple dataclass, whose ``__dict__`` is all that a copy needs.
+
+    It is false for a class that has slots, or that customises how it is created, copied or pickled.
+    """
     special = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__",
                "__deepcopy__", "__getnewargs__", "__getnewargs_ex__")  # fmt: skip
     return (
@@ -191,7 +194,7 @@ class NodeContext:
         return self.members // 2 + 1
 
     def persist(self) -> None:
-        """Makes ``self.disk`` durable before any message from the current handler is sent."""
+        """Writes ``self.disk`` to stable storage. The handler's messages wait for the write."""
         self._persist = True
 
     def send(self, to: int, kind: str, /, **fields: Any) -> None:
@@ -381,7 +384,7 @@ class UserProtocol:
         return type(self)(**{**kept, **changes})
 
     def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
-        """Returns a copy of this protocol with the options that one node overrides."""
+        """Returns a copy of this protocol for a node that has its own values for some options."""
         own = self._replaced(options)
         for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
             if getattr(own, name) != getattr(self, name):

@@ -41,7 +41,7 @@ class _Keyframes:
 
     @property
     def flash_ms(self) -> float:
-        """How long a brief event stays on screen so that viewers notice it, in simulated ms."""
+        """How long the cross that marks a lost message stays on screen, in simulated ms."""
         return 0.012 * self._span
 
     def rule(self, frames: str) -> str:

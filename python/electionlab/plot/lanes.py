@@ -1,4 +1,4 @@
-"""Drawing code shared by the timeline diagrams, in which each node has a horizontal lane."""
+"""Drawing code for the plots that show time from left to right, with one lane per node."""
 
 from __future__ import annotations
 
@@ -204,11 +204,12 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     known = set(marks)
     for mark in marks:
         if mark.kind == "leader" and timeline.Mark(mark.node, "resume", mark.at_ms) in known:
-            # A leader that resumes after a pause gets no "becomes leader" star, because the star
-            # would hide the resume marker.
+            # A leader that resumes after a pause counts as becoming leader again. Skip that
+            # "becomes leader" star, because it would hide the resume marker.
             continue
         if mark.node in lanes and lanes.shows(mark.at_ms):
-            # Raise the marker of a violation, so that it does not cover the event that caused it.
+            # Draw the marker of an invariant violation above the node's lane, so that it does not
+            # cover the event that caused the violation.
             above = 0.36 if mark.kind == "violation" else 0.0
             if "restart" in mark.kind and timeline.Mark(mark.node, "crash", mark.at_ms) in known:
                 above = -0.25
@@ -238,7 +239,7 @@ def points_of(ax: Axes, at_ms: float) -> float:
 
 
 def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
-    """Stretches the time axis around elections. Returns the zoom factor, which is 1 for no zoom."""
+    """Stretches the time axis around elections, and returns the zoom factor (1 for no zoom)."""
     edges: list[float] = []
     for span in sorted(timeline.role_spans(lanes.trace), key=lambda span: span.start_ms):
         seen = lanes.clip(span.start_ms - margin_ms / 4, span.end_ms + margin_ms)

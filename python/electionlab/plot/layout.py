@@ -13,7 +13,8 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 #: EDGE_IN is the margin at each edge of a figure, and GAP_IN is the gap between two panels. Both
 #: are in inches.
 EDGE_IN, GAP_IN = 0.12, 0.15
-#: When `fit` lays out a figure, it moves every legend with this Matplotlib id (gid) below its axes.
+#: The Matplotlib id (gid) that marks a legend which belongs below its axes. `fit` moves such
+#: legends into place.
 BELOW = "legend-below"
 
 
@@ -35,8 +36,8 @@ def fit(figure: Figure | None, width_in: float | None) -> None:
     """
     if figure is None or figure.get_layout_engine() is not None:
         return
-    # If the width is fixed, lay the figure out twice. The first pass resizes the axes, and that may
-    # change their tick labels.
+    # If the figure must have a given width, lay it out twice. The first pass stretches the axes to
+    # that width, which can change their tick labels. The second pass makes room for the new labels.
     for _ in range(1 if width_in is None else 2):
         figure.draw_without_rendering()
         _lower_legends(figure)

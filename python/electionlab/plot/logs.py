@@ -25,16 +25,18 @@ from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
-#: Maps a log index to (left edge, width) of its column in the plot. If consecutive entries from
-#: index i on are omitted, they share a single column with the key -i.
+#: The layout of a plot of logs. It maps a log index to (left edge, width) of that entry's column.
+#: If the plot omits a range of entries that starts at index i, the key -i holds the column that
+#: shows "…" in their place.
 Columns = dict[int, tuple[float, float]]
 
-# The three heights of a log entry's cell, in points. Small cells show only the entry's term.
+# The height of a log entry's cell, in points, for each of the three cell sizes. Small cells show
+# only the entry's term.
 _LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0
 # The width, in points, of the panel that shows the final logs beside a space-time diagram.
 _PANEL = 190.0
-# A space-time diagram shows each change of a log only if it covers at most 400 events and no log
-# has more than 200 entries. Otherwise it shows only the final logs.
+# The limits for drawing every change of the logs in a space-time diagram. If the diagram covers
+# more than 400 events, or a log has more than 200 entries, only the final logs are drawn.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _NOT_A_MEMBER = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
@@ -235,8 +237,8 @@ def _draw_row(
         middle = x + width / 2
         if index < 0:
             style.write(ax, middle, 1, "…", **text)
-        # Draw no cell if the index is negative, which stands for omitted entries. Also draw none if
-        # the entry has no label, which marks a hole in a Multi-Paxos log.
+        # Draw no cell for omitted entries, which have a negative index. Draw no cell for a hole in
+        # a Multi-Paxos log either. A hole is an entry without a label.
         if index < 0 or not entry.label:
             continue
         colour = style.TERMS[entry.term % len(style.TERMS)]

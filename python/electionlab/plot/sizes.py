@@ -45,8 +45,8 @@ FORMATS: dict[str, Format] = {
     "slide": Format(width_in=6.67, height_share=0.62, dpi=192.0, columns=4),
 }
 
-#: The format name (such as "paper") of the figure that is being drawn. It is None while no plotting
-#: function is running.
+#: The name of the format, such as "paper", in which the current figure is being drawn. It is None
+#: while no plotting function is running.
 _now: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
 
 

@@ -152,15 +152,16 @@ def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
     if f.fate == "delivered":
         short = lanes.half_height(f.receiver, f.end_ms) + 0.04
         return f.sent_ms, y0, f.end_ms, y1 - math.copysign(short, y1 - y0)
-    # In runs from the model checker, a message can be due far beyond the end of the diagram. For
-    # such a message, draw only a short stub that shows its direction.
+    # When a run from the model checker is replayed, messages get a huge delay so that they never
+    # arrive on their own. A full arrow for such a message would look horizontal, so draw a short
+    # stub that points towards the receiver.
     if f.end_ms > 100 * lanes.end_ms:
         stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
         return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
-    # `way` is the fraction of the distance that the message covered, or NaN if that is unknown. In
-    # that case, end the arrow near the sender or receiver that crashed. If neither crashed, end the
-    # arrow about halfway, in the gap between two lanes.
+    # `way` is the fraction of the distance that the message covered before it was lost. If `way` is
+    # unknown (NaN), choose where the arrow ends. It ends near the sender or the receiver if that
+    # node crashed. Otherwise it ends about halfway, in the gap between two lanes.
     if math.isnan(way):
         distance = abs(y1 - y0)
         if f.fate == "receiver_down":
@@ -250,11 +251,11 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]
         answer = said.get((f.sender, f.receiver, f.sent_ms))
         if answer is not None:
             x0, y0, x1, y1 = _ends(f, lanes)
-            # Put the mark less than one lane away from the sender, so that it never lies on another
-            # node's lane.
+            # Choose where on the reply's arrow to draw the tick or cross. Stay less than one lane
+            # away from the sender, so that the mark never lies on another node's lane.
             way = 0.65 / max(abs(y1 - y0), 0.9)
-            # The arrow of a message that is still in flight may extend beyond the diagram, so put
-            # the mark near the end of the arrow's visible part.
+            # If the reply is still in flight, its arrow may extend beyond the diagram. So put the
+            # tick or cross near the end of the arrow's visible part.
             if f.fate == "flying":
                 way = min(1.0, 0.8 * (lanes.end_ms - x0) / max(x1 - x0, 1e-9))
             places.setdefault(answer, []).append((x0 + way * (x1 - x0), y0 + way * (y1 - y0)))

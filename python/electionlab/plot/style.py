@@ -34,11 +34,11 @@ from electionlab.plot.layout import BELOW, EDGE_IN, TrueTypeFigure
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
 HIGHLIGHT = "#FFF9E0"
-#: The colours of log entries. An entry's term selects the colour, wrapping around at the end of the
-#: list. White text is readable on all of them.
+#: The colours of log entries, by term. Term t gets the colour `TERMS[t % len(TERMS)]`. White text
+#: is readable on every colour.
 TERMS = ("#555555", "#117A6B", "#C04A00", "#332288", "#AA3377", "#6B6B00", "#0072B2", "#7A3E1D")
-#: The Matplotlib id (gid) of an invisible patch that reserves space to the right of the axes. The
-#: legend is placed beyond that patch.
+#: The Matplotlib id (gid) of an invisible rectangle that reserves space to the right of the axes,
+#: for a panel of logs. The legend is placed to the right of that rectangle.
 MARGIN = "margin"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
@@ -345,7 +345,7 @@ def loss_entry(reason: str) -> tuple[Artist, str]:
 
 
 def is_filled(marker: Any) -> bool:
-    """Whether a lost message's marker is a filled shape. Filled shapes get a dark edge."""
+    """Whether ``marker``, the symbol of a lost message, is filled and so needs a dark outline."""
     return marker in ("X", "P")
 
 

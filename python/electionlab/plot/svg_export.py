@@ -37,7 +37,7 @@ def svg(drawing: Axes | Figure) -> str:
 
 
 def image_html(draw: Callable[[Axes], Any], *, width_in: float, height_in: float, alt: str) -> str:
-    """Calls ``draw`` on new axes, and returns the result as an HTML image. No figure stays open.
+    """Calls ``draw`` on a temporary figure, and returns the drawing as an HTML image.
 
     The SVG is embedded as a data URL, so text in it cannot inject markup into the page.
 

@@ -48,8 +48,8 @@ class Protocol:
     library: ClassVar[str] = ""
 
     def __init__(self, nodes: int, **options: Any) -> None:
-        # If the protocol comes from a shared library, make sure that this process has loaded the
-        # library. The class may have been sent here from another process.
+        # If the protocol's code is in a shared library, load that library now. This process may not
+        # have loaded it yet, because the class may have been sent here from another process.
         if self.library:
             loaded_class(self.engine_name, self.library)
         self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
@@ -208,8 +208,9 @@ def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
 
 
 def loaded_class(build: str, library: str) -> type[Protocol]:
-    """Returns the class for one build of a protocol library, loading the library if necessary.
+    """Returns the class of a protocol from a shared library, and loads the library if necessary.
 
+    ``build`` identifies the compiled version of the library that the caller expects.
     The library may not be loaded yet if this process received the protocol from another process.
     """
     if build not in _LOADED:
@@ -276,7 +277,8 @@ WITH_WORKLOAD: dict[str, type[Protocol]] = {
     about["name"].removesuffix("_with_workload"): _make_class(about)
     for about in _core.catalog_with_workload()
 }
-# Make the classes attributes of this module, because pickle looks them up there.
+# Make the classes in `WITH_WORKLOAD` attributes of this module, because pickle finds a class by its
+# module and name.
 globals().update({cls.__name__: cls for cls in WITH_WORKLOAD.values()})
 
 

@@ -1,4 +1,4 @@
-"""Measures how long a leader was available, meaning that a quorum answered its heartbeats.
+"""Measures a Raft leader's availability: the time in which a quorum answered its heartbeats.
 
 If links are cut, a leader can keep its role forever although nobody answers it. So a leader at the
 end of a run does not prove liveness. It is better to count leader changes and to measure how long a
@@ -47,8 +47,9 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         return known[nodes]
 
     def heard_by_quorum(times: dict[int, int]) -> int | None:
-        """Returns the latest time t such that a quorum has answered at t or later, or None.
+        """Returns when the leader last heard from a whole quorum, or None if it never did.
 
+        The result is the latest time t such that every node of some quorum answered at t or later.
         ``times`` holds the time of each node's most recent answer.
         """
         since: set[int] = set()
@@ -90,8 +91,8 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
             continue
         if node not in epochs:
             epochs[node], heard[node] = epoch, {node: end}
-        # Ignore a reply with term 0. Such a reply comes from the failure detector, so it does not
-        # acknowledge a Raft leader.
+        # Record the time of a heartbeat reply. Skip a reply with term 0, because it belongs to the
+        # failure detector and does not acknowledge a Raft leader.
         if columns["kind"][row] == deliver and trace.message(int(row)) != {"term": 0}:
             heard[node][int(columns["peer"][row])] = now
         since = heard_by_quorum(heard[node])

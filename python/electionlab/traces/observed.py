@@ -34,8 +34,8 @@ _NEEDED = {
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
-#: A trace file may have at most this many members. The same limit applies to its services and to
-#: its message kinds.
+#: The maximum number of members in a real system's trace file. The numbers of services and of
+#: message kinds have the same limit.
 _MAX_NAMES = 1000
 _ENDS_LEADERSHIP = ("crash", "pause", "command")
 _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
@@ -162,12 +162,13 @@ class ObservedTrace(Trace):
         self.seed = 0
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
-        # Call an epoch a "term" only if the nodes themselves run Raft, as etcd's members do. If the
-        # nodes are clients that compete for leadership through etcd, their epochs are fencing
-        # tokens and not terms.
+        # Choose the word for an epoch. It is "term" if the observed nodes run Raft themselves, as
+        # etcd's members do. It is "epoch" if they are only clients of a service such as etcd,
+        # because their epochs are then fencing tokens and not Raft terms.
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
-        # _ObservedRows has the same methods as the engine's trace, so the base class can use it.
+        # The base class `Trace` expects the C++ engine's trace object here. `_ObservedRows` can
+        # take its place, because it has the same methods.
         self._core = cast(_core.Trace, _ObservedRows(self._rows, about["messages"], names, word))
 
     def __repr__(self) -> str:
@@ -232,7 +233,7 @@ class ObservedTrace(Trace):
 
     @staticmethod
     def of(file: TraceFile, *, protocol: Any = None) -> ObservedTrace:
-        """Builds the trace of a real system from a file that has already been read; see `load`."""
+        """Builds an `ObservedTrace` from a trace file that is already in memory; see `load`."""
         if protocol is not None:
             raise ValueError(f"protocol={protocol!r}: a trace of a real system is not replayed")
         if "observed" not in file.header:

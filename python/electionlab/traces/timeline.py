@@ -208,8 +208,8 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
     """Returns the time spans in which links were cut, each with its set of cut links."""
     cutting = ("partition", "cut", "heal")
     cut: CutLinks = frozenset()
-    # Apply the configuration's initial actions first. The trace has no rows for them, because they
-    # happen before the first event.
+    # Links can be cut from the start, by actions in the cluster's configuration. Read those actions
+    # from the configuration, because they happen before the first event and so have no trace rows.
     for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
             cut = _cut_by(action, cut)
@@ -232,7 +232,7 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
 
 
 def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
-    """Returns the groups into which the cut links split the members.
+    """Returns the sides of the network partition that the cut links form, as lists of members.
 
     Returns None if the cut links do not form a complete partition. Also returns None if there are
     more than 200 members.
@@ -270,7 +270,7 @@ def describe_cut(links: CutLinks, members: int, *, limit: int = 4) -> str:
 
 
 def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
-    """Returns the index of each name of ``kinds`` in `Trace.message_kinds`.
+    """Converts names of message kinds to their indices in `Trace.message_kinds`.
 
     If ``kinds`` is None, all indices are returned.
 
@@ -306,8 +306,9 @@ class _QueuedMessages:
 
     def wait(self, message: int, at_ns: int, in_service: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        # `in_service` means that the receiver starts to process the message. If the message was
-        # already queued, mark the existing entry instead of adding a second one.
+        # `in_service` is true when the receiver starts to process the message. A message that had
+        # to wait until now already has an entry, so update that entry instead of adding a second
+        # one.
         if in_service and copies and not copies[0].in_service:
             copies[0].in_service = True
         else:
@@ -345,7 +346,7 @@ class _Sent:
 
 
 def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
-    """Returns all messages and duplicates that were sent up to `end_ms`, sorted by send time.
+    """Returns a `Flight` for each message or duplicate sent up to `end_ms`, in order of sending.
 
     A message that is lost at the moment it is sent has no arrival time. To make it drawable, this
     function gives it the median transit time of the delivered messages.
@@ -430,14 +431,16 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
     return found
 
 
-#: A lost message, as the tuple (how it was sent, time of the loss, reason, arrival time, time at
-#: which it was due). Times are in ns. The arrival time is None if the message never arrived.
+#: A lost message, as the tuple (record of its sending, time of the loss, reason for the loss,
+#: arrival time, scheduled arrival time). Times are in ns. The arrival time is None if the message
+#: never reached the receiver.
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
 def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
-    """Removes one entry from ``sent.due_ns``, because that copy is no longer in flight.
+    """Records that one copy of a message has arrived or was lost, so it is no longer in flight.
 
+    ``sent.due_ns`` holds the scheduled arrival time of each copy that is still in flight.
     The function removes the entry that equals ``arrived_ns``. If there is none, it removes the
     first entry.
     """
@@ -453,8 +456,9 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
         end = at if at > sent else sent + median_ms
-        # If the message has an arrival time, it was queued at the receiver and lost when the
-        # receiver crashed. Its flight then ends at the arrival.
+        # A lost message has an arrival time if it reached the receiver, waited in the queue, and
+        # was lost when the receiver crashed. Such a message's flight ends at its arrival, not at
+        # the crash.
         if arrived_ns is not None:
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
@@ -467,7 +471,7 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
 
 
 def late_after_ms(messages: Sequence[Flight]) -> float:
-    """Returns the transit time above which a message counts as late.
+    """Returns the network delay above which a plot shows a message as late.
 
     The threshold is Tukey's outer fence, which is the usual limit for extreme outliers. It is never
     less than 1.5 times the median transit time.

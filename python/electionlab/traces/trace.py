@@ -132,7 +132,7 @@ class Trace:
         return fields
 
     def action(self, row: int) -> Action | None:
-        """Returns the action in a trace row. A name such as "leader" is replaced by a node number.
+        """Returns the action in a trace row, with node numbers in place of names like "leader".
 
         You can repeat the action with ``cluster.act(trace.action(row))``.
 
@@ -251,7 +251,7 @@ class Trace:
         return self._core.hash()
 
     def row(self, index: int) -> dict[str, Any]:
-        """Returns one trace row as a dictionary. It has names instead of codes, as in a file.
+        """Returns one trace row as a dictionary, with names such as "leader" instead of codes.
 
         If the row has a description in words, the key ``text`` holds that description.
 
@@ -295,8 +295,8 @@ class Trace:
         other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
         sends = kinds == _ROW_KINDS.index("send")
         arrives = (c["message"] >= 0) & ~sends
-        # Look up the note id only once for each distinct code in the column `text`, because all
-        # rows with the same code have the same note id.
+        # Find the id of each row's note, such as "grants_vote". Rows with the same code in the
+        # column `text` have the same id, so it is enough to decode one row per code.
         examples = {code: row for row, code in enumerate(c["text"].tolist())}
         ids = {code: self.row(row).get("note", "") for code, row in examples.items()}
         return pd.DataFrame(
