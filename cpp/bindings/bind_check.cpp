@@ -132,7 +132,8 @@ class BoundReport {
             try {
                 std::rethrow_exception(failure);
             } catch (py::error_already_set& error) {
-                // Ctrl-C may also arrive inside the progress callback or a Python predicate.
+                // Treat a KeyboardInterrupt as Ctrl-C. Python raises that exception if Ctrl-C is
+                // pressed while the progress callback or a predicate is running.
                 by_signal_ = by_signal_ || error.matches(PyExc_KeyboardInterrupt);
                 failure_ = error.value();
             } catch (const std::exception& error) {
@@ -151,10 +152,10 @@ class BoundReport {
         }
         return all;
     }
-    /// Returns the states along a run, beginning with its first state. `of` selects the run.
-    /// "violation" selects a run that violates an invariant, and "witness" selects a run that
-    /// reaches a requested condition. "prefix" and "cycle" select the two parts of a liveness
-    /// counterexample.
+    /// Returns the states along a run that the checker found, beginning with the first state. `of`
+    /// names the kind of run, and `number` selects one of several such runs. A "violation" violates
+    /// an invariant, and a "witness" reaches a requested condition. "prefix" and "cycle" are the
+    /// two parts of a liveness counterexample.
     [[nodiscard]] py::list states(std::size_t number, const std::string& of) {
         const auto& found = report_->result();
         const auto& lasso = report_->liveness().counterexample;

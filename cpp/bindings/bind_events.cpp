@@ -127,9 +127,9 @@ py::tuple reduce(Bound e, const Value& fields) {
                        std::string(timer_name(*e.description, e.event.timer)), to_python(fields)));
 }
 
-// Rebuilds a pickled event. The event's protocol may not be loaded in this process. The event
-// therefore gets a minimal protocol `Description`, which holds only the names of the event's
-// message and timer.
+// Rebuilds a pickled event. An event looks up the names of its message and timer in its protocol's
+// `Description`, but that protocol may not be loaded in this process. The event therefore gets a
+// minimal `Description` that holds only those two names.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
                          const std::string& timer, const py::object& fields) {
     static std::map<std::pair<std::string, std::string>, Description> descriptions;

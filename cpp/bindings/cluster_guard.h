@@ -30,9 +30,8 @@ class ClusterGuard {
  private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
-        // Check again that the cluster is not in use, this time under a lock. The type caster's
-        // `load` method below has made the same check, but without the GIL two threads may both
-        // have passed it.
+        // Check under a lock that the cluster is not in use. `type_caster::load` below has already
+        // checked this, but without the GIL two threads can pass that check at the same time.
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {

@@ -42,8 +42,9 @@ namespace {
 // may contain itself.
 constexpr int max_depth = 100;
 
-// Converts a Python string to UTF-8. Throws `InvalidArgument` if it cannot be encoded, for example
-// because a file name contains a lone surrogate.
+// Converts a Python string to UTF-8. Throws `InvalidArgument` if the string cannot be encoded. That
+// can happen with a file name, because Python represents undecodable bytes in file names as lone
+// surrogates.
 std::string text_of(py::handle object, const std::string& name) {
     py::ssize_t size = 0;
     const char* text = PyUnicode_AsUTF8AndSize(object.ptr(), &size);

@@ -10,9 +10,9 @@ namespace {
 
 class Copier {
  public:
-    /// Returns a deep copy of `value`, or null if this class cannot copy it. `owners` is the
-    /// expected reference count of a value that occurs only once in the data. If the actual count
-    /// is higher, `value` may occur several times.
+    /// Returns a deep copy of `value`, or null if this class cannot copy it. The copier uses
+    /// reference counts to detect objects that may occur several times in the data. `owners` is the
+    /// reference count that `value` has if it occurs only once.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);
@@ -90,8 +90,9 @@ class Copier {
             copied ? steal(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
         return all && PyDict_Update(all.ptr(), own.ptr()) == 0 ? copied : py::object();
     }
-    // Builds the new set from a list, as deepcopy does, because the iteration order of a set
-    // depends on how it was built.
+    // Copies a set by building it from a list of its items. `copy.deepcopy` does the same, so both
+    // copies iterate in the same order. (The iteration order of a set depends on how the set was
+    // built.)
     py::object copy_set(PyObject* value, int depth) {
         const py::object items = steal(PySequence_List(value));
         const py::object own = items ? copy_list(items.ptr(), depth, 2) : items;
@@ -100,8 +101,8 @@ class Copier {
         }
         py::object copied = steal(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
                                                                  : PyFrozenSet_New(own.ptr()));
-        // Return the copy only if its items can be sorted. The items must be sortable because a
-        // trace prints each set in ascending order.
+        // Reject a set whose items cannot be sorted, because traces print every set in ascending
+        // order.
         return PyList_Sort(own.ptr()) == 0 ? copied : py::object();
     }
     py::object copy_dict(PyObject* value, int depth) {

@@ -53,8 +53,8 @@ Value open_trace(const Value& request) {
     return reply;
 }
 
-// Exports the debugger's current branch of the run. Returns the text of a trace file for that
-// branch, without the checksum.
+// Returns the text of a trace file, without its checksum, for the debugger's current branch. A
+// branch is one of the alternative runs that the user has explored.
 Value export_trace() {
     const auto cluster = session->branch().at(session->branch().last());
     const Trace& trace = session->branch().trace();
@@ -131,8 +131,8 @@ extern "C" __attribute__((import_module("page"), import_name("exponential"))) vo
 write_exponential(double value, char* text);
 
 // Implements `std::to_chars` for doubles, which emscripten's old standard library lacks. Trace
-// hashes depend on the output, so this function follows the C++ standard exactly. It picks the
-// shorter of the fixed and the scientific form, and the fixed form in a tie.
+// hashes depend on the output, so this function follows the C++ standard exactly. It uses fixed
+// notation, unless scientific notation is shorter.
 std::to_chars_result std::to_chars(char* first, char*, double value) {
     char text[32] = {};
     write_exponential(std::fabs(value), text);
@@ -151,9 +151,9 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
     } else if (point <= 15) {
         fixed.resize(point, '0');
     } else {
-        // Print every digit of this large number. The buffer `text` may be too small for all
-        // digits. That does no harm, because the scientific form is then shorter and is chosen
-        // instead.
+        // Print this large number in fixed notation, with all its digits. If the digits do not fit
+        // into `text`, the truncated result is never used, because the scientific notation is then
+        // shorter.
         std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
         fixed = text;
     }

@@ -15,13 +15,14 @@
 
 namespace electionlab {
 
-/// One protocol of the catalog. An entry creates what is needed to run the protocol in a single
-/// simulation, in a sweep of many simulations or in the model checker. Each method validates its
-/// arguments. It throws `InvalidArgument` with the argument's name if one is invalid.
+/// One protocol of the catalog. An entry has factory methods for running the protocol in a single
+/// simulation, in a sweep of many simulations, or in the model checker. If an argument is invalid,
+/// these methods throw an `InvalidArgument` that names the argument.
 class CatalogEntry {
  public:
-    /// The protocol `any` must outlive this entry. Some protocols support only 64 members. For
-    /// those, `large` may point to a variant of the same protocol that supports larger clusters.
+    /// Creates an entry for the protocol `any`, which must outlive the entry. The optional `large`
+    /// is a variant of the same protocol. The entry uses that variant for clusters of more than 64
+    /// members.
     explicit CatalogEntry(const AnyProtocol& any, const AnyProtocol* large = nullptr)
         : protocol_(&any), large_(large != nullptr ? large : &any) {}
 

@@ -38,8 +38,8 @@ std::string read_library(const std::string& path) {
 }
 
 // Throws unless the library was compiled for this version of the engine. The check searches the
-// file's bytes instead of loading the library. Loading would run the library's initialisers, and an
-// incompatible library must not run at all.
+// file's bytes for the version string. It does not load the library, because loading would already
+// run the initialisers of an incompatible library.
 void check_library_version(const std::string& path, const std::string& content) {
     static constexpr std::string_view before = EL_LIBRARY_MARK;
     const std::size_t mark = content.find(before);

@@ -231,9 +231,9 @@ class Runner {
     }
 
  private:
-    /// Subtracts `steps` from the current batch of work. When the batch is used up, this method
-    /// calls `next_batch_`. That callback can interrupt a long scenario, and it returns the size of
-    /// the next batch.
+    /// Counts `steps` more steps of work, so that a long scenario can be interrupted. After each
+    /// batch of steps, this method calls `next_batch_`. That callback either throws to stop the
+    /// scenario or returns the size of the next batch.
     void count_steps(std::int64_t steps) {
         left_ -= steps;
         if (left_ <= 0) {
@@ -311,9 +311,10 @@ class Runner {
         return "";
     }
 
-    // Executes the scenario directive `run`. With `for_ms` or `until_ms`, the cluster runs until
-    // that time. With the word `leader`, `agreement` or `violation`, it runs until there is one.
-    // Other key=value arguments, such as `role=leader`, describe a condition to wait for.
+    // Executes the scenario directive `run`, whose arguments say when to stop. `for_ms` and
+    // `until_ms` give a time. The words `leader`, `agreement` and `violation` wait for a leader,
+    // for agreement on the leader, and for an invariant violation. Other key=value arguments, such
+    // as `role=leader`, describe a condition to wait for.
     std::string run_on(const Directive& d) {
         Value::Dict entries;
         for (const auto& entry : d.entries) {
@@ -366,8 +367,9 @@ class Runner {
 
     static Duration ms_of(double ms) { return duration_from_ms(Value(ms), "time"); }
 
-    // Returns the names of an action's positional arguments, in the same order as in the Python
-    // API. An argument of the form A->B (sender and receiver) is not counted as positional.
+    // Returns the parameter names for the positional arguments of an action in a scenario. For
+    // example, `fire 2 leader` has the parameters "node" and "timer". The order is the same as in
+    // the Python API. An argument of the form A->B (sender and receiver) is not positional.
     static std::vector<std::string_view> positional_names(std::string_view action) {
         constexpr std::pair<std::string_view, std::string_view> second[] = {
             {"fire", "timer"},  {"set_timer", "timer"},    {"command", "command"},

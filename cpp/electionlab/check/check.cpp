@@ -122,8 +122,8 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
     return commands;
 }
 
-// Appends every node id that occurs in `value` to `found`. As in `rename_nodes`, every field of
-// type `NodeId` counts as a node id.
+// Appends every node id that occurs in `value` to `found`. `field` describes the type of `value`,
+// and every number of type `NodeId` counts as a node id. `rename_nodes` uses the same rule.
 void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>& found) {
     if (field.type == FieldType::record) {
         for (const FieldInfo& inner : field.fields) {
@@ -160,8 +160,9 @@ std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description&
     return pinned;
 }
 
-// Throws if the request combines a state-space reduction with a setting that the reduction does not
-// support. A reduction is sound only if an extra message in flight never prevents a step.
+// Throws if the request combines a state-space reduction with an unsupported setting. The
+// reductions assume that an extra message in flight never prevents a step. That assumption fails
+// with timing, with FIFO links and with a bound on the number of messages.
 void check_reduction(const Request& request) {
     const auto refuse_if = [&](bool condition, const char* why) {
         if (condition && request.search.reduction != Reduction::none) {
@@ -180,9 +181,9 @@ void check_reduction(const Request& request) {
               "flight as it can; use bounds.copies instead");
 }
 
-// Converts the clock rates in `given` to one duration for each member and service. That duration is
-// how far its clock advances in one tick. Throws if a rate is outside the simulator's range of 0.5
-// to 1.5, or if a duration is not a whole number of nanoseconds.
+// Returns how far the clock of each member and service advances in one tick. `given` lists pairs of
+// a node and its clock rate. Throws if a rate is outside the simulator's range of 0.5 to 1.5, or if
+// a result is not a whole number of nanoseconds.
 std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors) {
     constexpr std::int64_t billion = 1'000'000'000;
     std::vector<Duration> steps(actors, tick);
@@ -433,9 +434,10 @@ void Report::run() {
     add_bounds(result_.bounds_hit);
 }
 
-// Appends to `bounds_hit` three reasons why any kind of search may be incomplete. "clock" means
-// that a handler depends on clock values that were not explored. "draws" means that some random
-// outcomes were not explored. "time" means that a run reached the limit on simulated time.
+// Appends to `bounds_hit` the reasons why the search was incomplete. This function checks the three
+// reasons that all kinds of search share. "clock" means that a handler depends on clock values that
+// were not explored. "draws" means that some random outcomes were not explored. "time" means that a
+// run reached the limit on simulated time.
 void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
     if (rules_->reads_clock()) {
         bounds_hit.emplace_back("clock");

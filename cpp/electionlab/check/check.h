@@ -16,8 +16,9 @@
 
 namespace electionlab::check {
 
-/// The settings of a check. `from_value` reads them from a dictionary, and the caller then adds its
-/// own predicates.
+/// The settings for one run of the model checker. `from_value` reads them from a dictionary.
+/// Predicates are functions and cannot be stored in that dictionary, so the caller adds them
+/// afterwards.
 struct Request {
     SpaceSettings space{};
     SearchSettings search{};

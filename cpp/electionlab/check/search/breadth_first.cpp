@@ -25,9 +25,9 @@ struct Finding {
     std::uint64_t wanted = 0;
 };
 
-// The results of expanding one chunk of the search queue. A chunk is a group of consecutive states.
-// A multi-threaded search also stores here the successor states that may be new, in the order in
-// which it found them.
+// The results of expanding one chunk (a group of consecutive states) of the search queue. In a
+// multi-threaded search, the results include the candidates. These are the successor states that
+// may be new, listed in the order in which they were found.
 struct ChunkResult {
     struct Candidate {
         std::uint64_t fingerprint;
@@ -81,12 +81,13 @@ class BreadthFirst {
  private:
     // The threads expand this many chunks of the queue before their results are merged.
     static constexpr std::size_t batch_size = 64;
-    // The search expands this many states at a time. It prefetches the hash table entries of all
-    // their successors before it looks up the first successor.
+    // The search expands states in groups of this size to reduce cache misses. It first prefetches
+    // the hash table entries for all successors of a group, and only then looks them up.
     static constexpr std::size_t group = 8;
 
-    // A state whose transitions have been listed. `first` is the index of its first transition in
-    // `ThreadData::transitions`. `at` and `length` locate the state in `ThreadData::words`.
+    // A state that has been expanded, but whose successors have not been looked up yet. Its
+    // transitions start at index `first` of `ThreadData::transitions`. The state itself takes
+    // `length` words of `ThreadData::words`, starting at index `at`.
     struct Expanded {
         StateId id;
         std::size_t first, at, length;
@@ -169,9 +170,9 @@ class BreadthFirst {
         }
     }
 
-    // Computes the successors of the states in one chunk of the search queue. To avoid cache
-    // misses, this function expands a few states at a time. It prefetches the hash table entries of
-    // all their successors before it looks up the first successor.
+    // Computes the successors of the states in one chunk of the search queue. To reduce cache
+    // misses, this function works on small groups of states. It first prefetches the hash table
+    // entries for all successors of a group, and only then looks them up.
     void expand(int thread, std::size_t task) {
         ChunkResult& f = chunk_results_[task];
         f.clear();
@@ -227,8 +228,11 @@ class BreadthFirst {
     }
 
     // Inserts a successor state directly into the visited set. Only a single-threaded search may do
-    // this. If several transitions in this batch reach the same violating state, each one adds a
-    // finding. A multi-threaded search behaves that way, and both searches must give equal results.
+    // this.
+    //
+    // A multi-threaded search records a violating state once for each transition in the batch that
+    // reaches it. This function does the same, so that the result does not depend on the number of
+    // threads.
     void insert_directly(StateId from, GlobalState state, const Transition& t, ThreadData& own,
                          ChunkResult& f) {
         const auto shard = static_cast<std::uint32_t>(t.fingerprint % Visited::shards);
@@ -286,10 +290,10 @@ class BreadthFirst {
         }
     }
 
-    // Finishes the current depth of the search and moves on to the next depth. First it reports the
-    // invariant violations and the example runs for `sometimes` (reachability) predicates. These
-    // runs are as short as possible, because the search is breadth-first. Returns false if the
-    // search is over.
+    // Finishes the current depth of the breadth-first search and starts the next one. Returns false
+    // if the search is over. It also reports what was found at the finished depth, namely invariant
+    // violations and example runs for `sometimes` (reachability) predicates. All smaller depths are
+    // complete, so the reported runs are as short as possible.
     bool next_level() {
         std::size_t found = 0;
         for (const Frontier& shard : next_) {
@@ -384,8 +388,9 @@ class BreadthFirst {
         result_.depth = static_cast<std::int64_t>(result_.levels.size()) - 1;
         if (!collector_.should_continue(static_cast<std::int64_t>(visited_.size()),
                                         static_cast<std::int64_t>(waiting), bytes())) {
-            // The search stops before it has finished this depth. Report the findings so far
-            // anyway, because the runs that lead to them are still as short as possible.
+            // A bound or the caller has stopped the search in the middle of a depth. Report the
+            // violations and example runs found so far. They are still as short as possible,
+            // because all smaller depths are complete.
             report_findings();
         }
     }

@@ -18,16 +18,16 @@ class Collector {
  public:
     Collector(const Space& space, const SearchSettings& settings);
 
-    /// Whether the search has conditions to evaluate on each state. If false, only the steps
-    /// between states need to be checked.
+    /// Whether the search must evaluate invariants or predicates on each global state. If false,
+    /// the search checks only the invariants that a single step can violate.
     [[nodiscard]] bool checks_states() const { return checks_states_; }
     /// Returns a bit mask of the `sometimes` (reachability) predicates that hold in `state`. The
     /// mask leaves out the predicates that already have an example run.
     [[nodiscard]] std::uint64_t witnessed_by(GlobalState state) const;
-    /// Records a run that the search must report. `bits` is a bit mask of the invariants that the
-    /// run violates. `wanted` is a bit mask of the `sometimes` (reachability) predicates that it
-    /// satisfies. The callback `path` builds the run. It is called only if at least one of these
-    /// invariants or predicates has not been reported before.
+    /// Records a run that violates an invariant or satisfies a `sometimes` (reachability)
+    /// predicate. `bits` has one bit for each violated invariant, and `wanted` has one bit for each
+    /// satisfied predicate. Each invariant and predicate is reported only once, so the callback
+    /// `path` builds the run only if there is something new to report.
     void found(std::uint64_t bits, std::uint64_t wanted, const std::function<Path()>& path);
     /// Whether the search should stop because it has found a violation and `stop_at_first` is set.
     [[nodiscard]] bool stops_at_violation() const {

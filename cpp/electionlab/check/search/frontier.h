@@ -30,8 +30,9 @@ class Frontier {
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), packed.begin(), packed.end());
     }
-    /// Encodes the optional extra `numbers`, followed by `state`, into the buffer `out`. The buffer
-    /// grows if needed. Returns the bytes that were written.
+    /// Encodes `state` as varints into the buffer `out`, which grows if needed. Any extra
+    /// `numbers`, such as the state's id, are written before the state. Returns the bytes that were
+    /// written.
     template <class... Numbers>
     static std::span<const std::uint8_t> pack(GlobalState state, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {

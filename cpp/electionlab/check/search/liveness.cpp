@@ -27,9 +27,9 @@ bool is_fair(StepKind kind) {
            kind == StepKind::start;
 }
 
-// Returns a copy of `step` in which `what` is the id of the message alone. If time is modelled,
-// `what` normally identifies a message together with its remaining delay. The same message would
-// then look different after every tick.
+// Returns a copy of `step` in which `what` is a plain message id. If time is modelled, `what`
+// normally also encodes the message's remaining delay, so it changes with every tick. The fairness
+// check needs an id that stays the same while the message is in flight.
 Step by_message(const Space& space, Step step) {
     if (step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down ||
         step.kind == StepKind::lose || step.kind == StepKind::duplicate) {
@@ -84,8 +84,9 @@ class LassoSearch {
         // The step that this edge takes. For a step that concerns a message, `step.what` identifies
         // the message without its remaining delay, so the value stays the same while time passes.
         Step step;
-        // After each step, the search subtracts the same amount from all nonzero epochs so that the
-        // lowest epoch becomes 1. This field holds that amount.
+        // The amount that the search subtracted from all nonzero epochs after this step. The search
+        // renumbers the epochs so that the lowest is 1, because runs with ever-growing epochs then
+        // show up as cycles.
         Epoch shift;
     };
     struct Node {
@@ -250,9 +251,9 @@ class LassoSearch {
                result_.transitions * static_cast<std::int64_t>(sizeof(Edge)) * 3 / 2;
     }
 
-    // Looks for a state in which a fair run may end, because fairness forces none of the enabled
-    // steps to happen. The states are stored in breadth-first order, so the first match is the one
-    // nearest to the initial state.
+    // Looks for a liveness counterexample that simply ends before it reaches the goal. A fair run
+    // may end in a state in which only optional steps, such as faults, are enabled. The states are
+    // stored in breadth-first order, so the first match gives the shortest such run.
     void find_terminal_state() {
         for (Index at = 0; at < nodes_.size(); ++at) {
             const auto& edges = nodes_[at].edges;
@@ -265,10 +266,10 @@ class LassoSearch {
         }
     }
 
-    // Searches the state graph for a fair cycle. It finds the strongly connected components with an
-    // iterative form of Tarjan's algorithm (1972), and checks each component. If `shifted` is
-    // false, the search ignores the edges that raise the lowest epoch. It then finds only cycles in
-    // which the epochs do not grow.
+    // Searches the state graph for a cycle that a fair run can repeat forever. It finds the
+    // strongly connected components with an iterative form of Tarjan's algorithm (1972), and checks
+    // each component. `shifted` selects the kind of cycle. If it is true, the epochs must grow in
+    // each round of the cycle. If it is false, they must not grow.
     void find_cycle(bool shifted) {
         std::vector<Index> order(nodes_.size(), no_index), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
@@ -324,9 +325,9 @@ class LassoSearch {
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
     // Whether a fair cycle must take `step` if the step stays enabled. `shifted` means that the
-    // epochs grow in each round of the cycle. Such a cycle need not deliver a message that carries
-    // an epoch. That message cannot stay in flight while the states repeat, because its epoch would
-    // fall further behind in each round.
+    // epochs grow in each round of the cycle. In such a cycle, fairness does not apply to messages
+    // that carry an epoch. Each round has its own messages with higher epochs, so no single such
+    // message stays in flight forever.
     [[nodiscard]] bool needs_fairness(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
@@ -335,9 +336,10 @@ class LassoSearch {
     }
 
     // Reports a counterexample if a fair run can stay in this strongly connected component forever.
-    // Fairness forces a step such as a delivery to happen if the step is enabled in all states of
-    // the component. Each forced step must therefore occur as an edge inside the component. If
-    // `shifted` is true, the component must also have an edge that raises the epochs.
+    // If a delivery, timer or similar step is enabled in every state of the component, a fair run
+    // must eventually take it. So each such step needs an edge that stays inside the component.
+    // `shifted` asks for a cycle with growing epochs, so the component then also needs an edge that
+    // raises the epochs.
     void check_component(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
         const auto inside = [&](Index at) {
@@ -391,9 +393,9 @@ class LassoSearch {
             return std::any_of(nodes_[node].edges.begin(), nodes_[node].edges.end(),
                                [&](const Edge& e) { return label(e.step) == wanted; });
         };
-        // Extends `walk` by the shortest path to a target. A target is a state that `good_state`
-        // accepts or an edge that `good_edge` accepts. If the current state is already a target,
-        // `walk` does not change.
+        // Extends the cycle under construction (`walk`) by the shortest path to a target. A target
+        // is any state for which `good_state` is true, or any edge for which `good_edge` is true.
+        // If the current state is already a target, nothing is added.
         const auto extend_walk = [&](const auto& good_state, const auto& good_edge) {
             std::map<Index, std::pair<Index, const Edge*>> from{{at, {no_index, nullptr}}};
             std::deque<Index> queue{at};
@@ -488,9 +490,9 @@ class LassoSearch {
         result_.counterexample = std::move(lasso);
     }
 
-    // Appends the step of `edge` and the resulting state to `path`. The search has subtracted the
-    // same amount from all epochs of each stored state, so this function adds that amount back to
-    // get the real epochs.
+    // Appends the step of `edge` and the resulting state to the counterexample `path`. The search
+    // stores states with renumbered epochs, in which the lowest epoch is 1. A counterexample must
+    // show the real epochs, so this function undoes the renumbering.
     void append_edge(Path& path, const Edge& edge) {
         std::vector<Transition> transitions;
         space_.expand(path.states.back(), unbounded_worker_, transitions);
@@ -528,10 +530,11 @@ class LassoSearch {
     std::vector<Step> cut_steps_;
     bool shifts_;
     std::size_t state_bytes_ = 0;
-    // The amount that was subtracted from all epochs of the initial state.
+    // The amount that was subtracted from all nonzero epochs of the initial state, so that its
+    // lowest epoch is 1.
     Epoch first_shift_ = 0;
-    // While a counterexample is built, this is the amount to add to the stored epochs to get the
-    // real ones.
+    // The search stores states with renumbered epochs, in which the lowest epoch is 1. While it
+    // builds a counterexample, it adds this amount to get the real epochs.
     Epoch raised_ = 0;
     Space::Worker worker_, hash_worker_, unbounded_worker_;
     std::vector<Node> nodes_;

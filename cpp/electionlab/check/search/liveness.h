@@ -42,15 +42,15 @@ struct LivenessResult {
     std::exception_ptr failure{};
 };
 
-/// Searches for a fair run from the initial state in which `goal` never holds. A run is not
-/// reported if fairness would force it to take a step beyond the bounds, because that unexplored
-/// step might lead to the goal.
+/// Searches for a fair run that starts in the initial state and never reaches `goal`. Steps beyond
+/// the bounds are not explored, and they might lead to the goal. The search therefore does not
+/// report a run in which fairness requires such a step.
 ///
-/// If the protocol declares its epoch fields, the search subtracts the same amount from all epochs
-/// of a state so that the lowest epoch is 1. The bound on epochs then limits the difference between
-/// the highest and the lowest epoch, and `goal` must not depend on absolute epoch numbers. The
-/// search skips steps that would behave differently with higher epochs. It replays each cycle three
-/// times with the real epochs before it reports the cycle.
+/// To find runs with ever-growing epochs, the search renumbers the epochs of each state so that the
+/// lowest is 1. It does this only if the protocol declares its epoch fields. The bound on epochs
+/// then limits the difference between the highest and the lowest epoch, and `goal` must not depend
+/// on absolute epoch numbers. The search skips steps that would behave differently with higher
+/// epochs. Before it reports a cycle, it replays the cycle three times with the real epochs.
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 

@@ -8,10 +8,9 @@
 namespace electionlab::check {
 namespace {
 
-// These constants limit how many invisible steps the partial-order reduction takes in a row. An
-// invisible step sends messages but changes no node. Without limits, such steps could produce new
-// messages forever. Stopping early is sound, because the ordinary search still tries the remaining
-// steps.
+// The partial-order reduction immediately takes invisible steps, which send messages but change no
+// node. Such steps can produce new messages forever, so these constants limit how many are taken in
+// a row. Stopping early is sound, because the ordinary search still tries the remaining steps.
 constexpr std::size_t max_chain_length = 3;
 constexpr int max_invisible_rounds = 4;
 constexpr std::int64_t max_invisible_copies = 8;
@@ -43,9 +42,9 @@ void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<
             break;
         }
     }
-    // Keep the new state only if it still has every message of the old state. A message can be
-    // missing if one of the steps delivered it, and the limit on identical messages in flight
-    // prevented it from being sent again.
+    // The reduction may only add messages to a state, so discard the result if a message of the old
+    // state is missing. That happens if a step consumed a message, and the limit on identical
+    // messages in flight blocked its replacement.
     if (space_.has_messages_of(state_, state)) {
         state.swap(state_);
         if (taken != nullptr) {
@@ -88,9 +87,9 @@ void PartialOrderReduction::try_step(const Step& step, Input input) {
         return;
     }
     chain_.push_back({step, entry.number});
-    // Also try to deliver the messages that this step sends. The search misses no run by delivering
-    // them now. The steps in `chain_` change no node, so they can be repeated to send the same
-    // messages again.
+    // This step changes no node, so it can be repeated at any time to send the same messages again.
+    // Delivering those messages right now therefore rules out no later behaviour, so try to deliver
+    // them as well.
     if (!keeps_delivered_ && chain_.size() < max_chain_length) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);

@@ -48,7 +48,7 @@ class PartialOrderReduction {
     std::vector<std::uint32_t> state_, next_, in_flight_;
 };
 
-/// Returns the run that takes `steps`, but without the unneeded ones. Step i is left out if
+/// Replays `steps` without the unneeded ones, and returns the shortened run. Step i is unneeded if
 /// `optional[i]` is true and all later steps are still possible without it.
 Path without_unneeded_steps(Space& space, std::vector<Step> steps, std::vector<bool> optional);
 

@@ -60,8 +60,8 @@ class ReducedSearch {
     static constexpr std::size_t task_size = 64;   // states per task
     static constexpr std::size_t batch_size = 32;  // tasks per batch
 
-    // Describes how the search reached a state, namely by taking `step` in the state `parent`. For
-    // the initial state, `parent` is `no_state`.
+    // Records how the search reached a state. It took `step` in the state `parent`. For the initial
+    // state, `parent` is `no_state`.
     struct Edge {
         StateId parent = no_state;
         Step step{};
@@ -83,8 +83,8 @@ class ReducedSearch {
     };
     struct Shard {
         SubsumptionTable table;
-        // The search is currently adding the states of one depth to `table`. This is the index of
-        // the first of those states.
+        // The index in `table` of the first state at the newest depth of the search. The states
+        // from this index on have not been expanded yet.
         std::size_t level_begin = 0;
         std::vector<Finding> findings{};
     };
@@ -234,9 +234,9 @@ class ReducedSearch {
             state = follow(space_, {step}, state).states.back();
         }
         Path path = without_unneeded_steps(space_, steps, is_invisible);
-        // The search guarantees a shortest run only if the run needs none of the extra steps that
-        // partial-order reduction took. The run's length then equals its depth in the breadth-first
-        // search, and no run can be shorter than that.
+        // Breadth-first order minimises the number of steps that the search chose. It does not
+        // count the extra steps that partial-order reduction added. So the run is known to be a
+        // shortest one only if it contains no such extra steps.
         result_.shortest = result_.shortest && path.steps.size() == chosen.size();
         return path;
     }

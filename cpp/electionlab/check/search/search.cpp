@@ -116,9 +116,9 @@ class DepthFirst {
         std::size_t next = 0;
     };
 
-    // Marks a state as visited, and returns whether the search should explore its successors. If
-    // the depth is bounded, a visited state is explored again when a shorter path reaches it. More
-    // of its successors then lie within the bound.
+    // Marks a state as visited, and returns whether the search should explore its successors. A
+    // state is normally explored only once. But if the depth is bounded and a shorter path reaches
+    // the state, it is explored again, because more of its descendants now lie within the bound.
     bool visit(std::uint64_t fingerprint, std::size_t depth) {
         VisitedShard& shard = visited_.shard(fingerprint);
         const StateId known = shard.find(fingerprint);
@@ -374,8 +374,9 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                                                        collector.result.transitions,
                                                        search.deepest(), search.waiting(),
                                                        search.bytes(), collector.seconds()})) {
-                            // The progress callback asked to stop. Only thread 0 runs that
-                            // callback, because thread 0 is the caller's own thread.
+                            // The progress callback asked to stop the search. Only thread 0 calls
+                            // the callback, so that it always runs on the thread that started the
+                            // search.
                             ends("caller");
                         }
                         return ended_by == nullptr;

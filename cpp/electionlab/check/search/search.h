@@ -58,9 +58,10 @@ struct SearchSettings {
     /// Called periodically. If it returns false, the search stops and returns its results so far.
     std::function<bool(const Progress&)> progress{};
     Reduction reduction = Reduction::none;
-    /// Decides whether partial-order reduction may take a step immediately. That is allowed if the
-    /// node's response (the `Reaction`) is independent of all other steps. Tests replace this
-    /// function with a deliberately unsound one.
+    /// Decides whether partial-order reduction may take a step immediately, instead of trying it in
+    /// every order. That is sound if the step is independent of all other steps. The default
+    /// accepts the steps that leave their node unchanged. Tests replace this function with a
+    /// deliberately unsound one.
     bool (*is_invisible)(const Rules&, const Reaction&) =
         [](const Rules&, const Reaction& reaction) { return reaction.after == reaction.before; };
 };

@@ -18,8 +18,9 @@
 
 namespace electionlab::check {
 
-/// One shard of the visited set. Global states that agree on the state of every node must go to the
-/// same shard. Only one thread at a time may use a shard.
+/// One shard of the visited set. A global state is compared only with stored states that have the
+/// same node states, so all such states must go to the same shard. Only one thread at a time may
+/// use a shard.
 class SubsumptionTable {
  public:
     struct Entry {
@@ -31,16 +32,18 @@ class SubsumptionTable {
 
     explicit SubsumptionTable(const Space& space) : space_(space) {}
 
-    /// Returns a hash that covers the state of each node, the leaders of past epochs and the
-    /// current network partition. Renaming the nodes does not change this hash.
+    /// Returns the hash by which global states are grouped for comparison. It covers the state of
+    /// each node, the leaders of past epochs and the current partition, but not the messages in
+    /// flight. With symmetry reduction, renaming the nodes does not change this hash.
     static std::uint64_t key(const Space& space, GlobalState state,
                              std::vector<std::uint64_t>& sums) {
         space.sum_up_nodes(state, mix64(space.used(state).partition()), sums);
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
-    /// Selects the stored global states that agree with `state` on the state of every node. Returns
-    /// whether there are any. Later calls of `subsumes` and `add` work on this selection.
+    /// Looks up the group of stored global states in which every node has the same state as in
+    /// `state`. Returns false if that group is empty. Later calls of `subsumes` and `add` work on
+    /// that group.
     bool select(GlobalState state) {
         group_ = &groups_[key(space_, state, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
@@ -53,8 +56,8 @@ class SubsumptionTable {
         return !group_->empty();
     }
 
-    /// Whether `state` is redundant. It is redundant if one of the stored states that `select`
-    /// chose allows all the behaviour that `state` allows.
+    /// Whether the search can skip `state` because a stored state allows all the same behaviour.
+    /// The caller must call `select(state)` first.
     bool subsumes(GlobalState state) {
         return std::any_of(
             permutations_.begin(), permutations_.end(), [&](std::uint32_t permutation) {
@@ -66,9 +69,10 @@ class SubsumptionTable {
             });
     }
 
-    /// Adds a state. If the new state makes any of the states chosen by `select` redundant, those
-    /// states are removed. The search has not yet expanded the states from index `level_begin` on.
-    /// If one of them is removed, its entry is also cleared, so that the search skips it.
+    /// Stores a new state, and stops comparing against the stored states that the new state makes
+    /// redundant. The caller must call `select` first. `level_begin` is the index of the first
+    /// state that the search has not expanded yet. A redundant state at or after that index is also
+    /// cleared, so that the search never expands it.
     void add(Entry entry, std::size_t level_begin) {
         Summary own;
         for (const std::uint32_t permutation : permutations_) {
@@ -96,8 +100,9 @@ class SubsumptionTable {
     }
 
  private:
-    // A small digest of a state. Comparing two digests usually shows that one state does not make
-    // the other redundant. The slower comparison of their messages is then unnecessary.
+    // A small digest of a state, used as a quick filter. Most states do not make each other
+    // redundant, and comparing two digests usually shows that. The slow comparison of the messages
+    // in flight is needed only for the remaining pairs.
     struct Summary {
         // A Bloom filter of the messages in flight. Each message sets one bit.
         std::bitset<128> messages;
@@ -144,8 +149,9 @@ class SubsumptionTable {
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
     // The entry of `groups_` that belongs to the state last passed to `select`.
     std::vector<Summary>* group_ = nullptr;
-    // `select` hashes its state once for each permutation of the node ids. These are the indices of
-    // the permutations that gave the smallest hash, which serves as the state's canonical hash.
+    // With symmetry reduction, `select` hashes a state once for each permutation of the node ids
+    // and uses the smallest hash. This list holds the indices of all permutations that gave that
+    // smallest hash.
     std::vector<std::uint32_t> permutations_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };

@@ -94,9 +94,10 @@ class VisitedShard {
         return slot == newest_slot_ ? newest_id_ : ids_[slot];
     }
     [[nodiscard]] std::size_t slot(std::uint64_t fingerprint) const {
-        // Map the fingerprint to a slot of the hash table by scaling it to the table size. The size
-        // therefore need not be a power of two. Scaling uses the fingerprint's high bits. The low
-        // bits would be a poor choice, because they already select the shard.
+        // Map the fingerprint to a slot by scaling it to the table size, so the size need not be a
+        // power of two. Scaling uses the fingerprint's high bits. The low bits are unsuitable,
+        // because they select the shard and are therefore the same for all fingerprints in this
+        // table.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
     // Returns the slot that holds the fingerprint, or the empty slot where it would be inserted. It

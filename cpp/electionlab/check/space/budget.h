@@ -58,8 +58,8 @@ struct Timing {
     Duration tick = ms(10);
     DurationRange delay{ms(10), ms(10)};
     /// The maximum relative error of a clock's rate. It widens the range of times at which each
-    /// timer may fire, and does not affect messages. If it is nonzero, the checker treats the
-    /// values of the clocks as unknown.
+    /// timer may fire, but it does not affect message delays. With a nonzero drift, the checker
+    /// cannot know what a clock shows, so handlers must not depend on the clock's value.
     double drift = 0;
     /// For each member and service, how far its clock and its timers advance in one tick.
     std::vector<Duration> step{};
@@ -85,9 +85,9 @@ struct Bounds {
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
-    /// The maximum number of elections in a run. Two kinds of step count as an election. In the
-    /// first kind, a timer fires and the node raises its epoch. In the second kind, the node raises
-    /// its epoch and is a candidate afterwards.
+    /// The maximum number of elections in a run. A step counts as an election if a node raises its
+    /// epoch when a timer fires. A step also counts if a node raises its epoch and ends up as a
+    /// candidate.
     std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);

@@ -64,9 +64,8 @@ class BudgetUsed {
         return with(cut, number + 1);
     }
 
-    /// Whether fewer than `limit` elections have happened. The election count shares the bit field
-    /// `commands` with the flags of the client commands. Each election sets one more bit, starting
-    /// from the top of that field.
+    /// Whether fewer than `limit` elections have happened in this run. Elections are counted in the
+    /// unused top bits of the `commands` field, with one bit for each election.
     [[nodiscard]] bool allows_election(std::int64_t limit) const { return elections() < limit; }
     [[nodiscard]] BudgetUsed after_election() const {
         const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
@@ -119,9 +118,10 @@ class BudgetUsed {
                 return {crashes, unlimited};
         }
     }
-    // Returns the number of elections so far, which is the number of leading 1 bits in the
-    // `commands` field. The lower bits of that field record client commands. Once the bound on
-    // elections is reached, those bits may be counted too, so the result may then be too high.
+    // Returns the number of elections so far. Each election sets one more bit at the top of the
+    // `commands` field, so this function counts the leading 1 bits. The flags for client commands
+    // use the low bits of the same field. The two ranges can touch only once the bound on elections
+    // is reached, and the result may then be too high.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }
@@ -134,8 +134,8 @@ class BudgetUsed {
     [[nodiscard]] BudgetUsed with(BitField field, std::uint64_t value) const {
         return BudgetUsed((bits_ & ~(mask(field) << field.shift)) | value << field.shift);
     }
-    // Counts one more fault. Unlimited faults are not counted, so that the state space stays
-    // finite.
+    // Returns a copy in which the counter for `fault` is one higher. A fault with an unlimited
+    // budget is not counted, because an ever-growing counter would make the state space infinite.
     [[nodiscard]] BudgetUsed counted(StepKind fault, const FaultBudget& budget) const {
         const Count count = count_of(fault, budget);
         return count.limit == unlimited ? *this : with(count.field, get(count.field) + 1);

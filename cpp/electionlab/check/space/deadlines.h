@@ -1,6 +1,7 @@
-// If time is modelled, this file tracks when each message may arrive and when each timer may fire.
-// Each message or timer has a minimum and a maximum number of ticks left. A tick decrements both
-// numbers. Time cannot advance while the maximum of any message or timer is 0.
+// Tracks when each message may arrive and when each timer may fire, for checks that model time.
+// Each message or timer has a minimum and a maximum number of ticks left, and a tick decrements
+// both numbers. When a maximum reaches 0, that message or timer must be handled before time can
+// advance.
 #pragma once
 
 #include <cstddef>

@@ -105,9 +105,9 @@ void Expansion::add_in_flight_steps() {
     }
 }
 
-// Returns true if `item` is a message that may arrive now. An item is a message in flight or an
-// armed timer. This function has two side effects. If `item` is a timer that may fire now, it adds
-// the step that fires the timer. If the deadline of `item` has been reached, it keeps time from
+// Checks the deadline of `item`, which is a message in flight or an armed timer. Returns true only
+// for a message that may arrive now. For a timer that may fire now, this function adds the firing
+// step itself. If the item cannot wait for another tick, the function also keeps time from
 // advancing.
 bool Expansion::is_due(std::uint32_t item) {
     const Deadlines::Item& each = (*space_.deadlines_)[item];
@@ -213,7 +213,7 @@ void Expansion::add_partition_steps() {
     }
 }
 
-// Checks the transitions from `out_[first]` on against the user's `between` predicates. Such a
+// Evaluates the user's `between` predicates for `out_[first]` and all later transitions. Such a
 // predicate compares the states before and after a step. Each violated predicate sets a bit in the
 // transition's `broken` mask.
 void Expansion::check_step_predicates(std::size_t first) {
@@ -236,7 +236,8 @@ void Expansion::handle(const Step& step, Input input) {
         space_.reactions_.find(state_[step.node - 1], input, worker_.memo);
     if (has_fast_path_ && entry.plain &&
         (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
-        // Write the fields in place, because copying a struct that was just filled stalls the CPU.
+        // Construct the transition directly in the output vector. Filling a temporary and copying
+        // it is slower, because the CPU stalls when it reads the fields that it has just written.
         Transition& transition = out_.emplace_back();
         transition.step = {step.kind, step.node, step.what, step.draw};
         transition.reaction = entry.number;
@@ -387,9 +388,9 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
     }
 }
 
-// Whether sending `reaction.sends[send]` adds a copy of that message to the network. The result is
-// false in two cases. Either the limit on identical messages in flight has been reached, or the
-// network is of the kind `duplicating` and already holds the message.
+// Whether sending `reaction.sends[send]` adds a copy of that message to the network. No copy is
+// added if the limit on identical messages in flight has been reached. A `duplicating` network
+// keeps only one copy, so no copy is added if it already holds the message.
 bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_t send,
                           bool is_taken) {
     const auto& limit = space_.settings_.bounds.copies;

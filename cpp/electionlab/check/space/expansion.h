@@ -46,15 +46,15 @@ class Expansion {
     void add(const Step& step, const std::uint64_t* more = nullptr,
              const std::uint64_t* less = nullptr);
     // Computes the fingerprint of the successor state, and appends `transition` to the output. A
-    // fingerprint is derived from the sum of the hashes of a state's parts. `delta` is the change
-    // in that sum that the node's new state and its sent messages cause.
+    // fingerprint is derived from the sum of the hashes of a state's parts. The step changes that
+    // sum by replacing the node's state and by sending messages, and `delta` holds this change.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
                                                   const std::uint64_t* delta) const;
 
-    // These functions collect the hashes of the messages that must not count towards the
-    // successor's fingerprint. The step either removes such a message from the network, or sends it
-    // but discards it immediately.
+    // These functions collect the hashes to subtract when the successor's fingerprint is computed.
+    // A message's hash is subtracted if the step removes the message from the network. It is also
+    // subtracted if the step sends the message but the network discards it immediately.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
     bool adds_copy(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
@@ -81,7 +81,8 @@ class Expansion {
     // Whether every message that a node sends enters the network. The limit on identical messages
     // in flight still applies when this flag is true.
     bool all_sends_enter_;
-    // Whether the settings and this state allow `handle` to use its fast path.
+    // Whether `handle` may compute a successor's fingerprint simply by adding a cached difference
+    // of hashes. This fast path depends on the settings and on the current state.
     bool has_fast_path_;
     // Whether any node that is up could crash, reboot, pause or resume in this state.
     bool may_fail_;

@@ -36,9 +36,9 @@ class Reactions {
 
     struct Known {
         Reaction reaction{};
-        /// How much the node's new state and its sent messages change the global state's sum of
-        /// hashes. The state's fingerprint is derived from that sum. There is one entry for each
-        /// permutation of the node ids.
+        /// How much this handler call changes the sum of hashes from which a global state's
+        /// fingerprint is derived. The change covers the node's new state and the messages that it
+        /// sends. There is one entry for each permutation of the node ids.
         std::vector<std::uint64_t> delta{};
         /// One bit for each invariant that this handler call violates.
         std::uint64_t broken = 0;
@@ -53,9 +53,9 @@ class Reactions {
     struct alignas(32) Entry {
         std::uint64_t key = 0;
         const Known* known = nullptr;  ///< null if this slot of the table is empty
-        /// How much the step changes the global state's sum of hashes, from which the fingerprint
-        /// is derived. The value includes the removal of the delivered message. It applies to the
-        /// original node ids, not to a permutation of them.
+        /// How much the step changes the sum of hashes from which a global state's fingerprint is
+        /// derived. Unlike `Known::delta`, this value also subtracts the hash of the delivered
+        /// message. It does not cover the permuted node ids of symmetry reduction.
         std::uint64_t delta = 0;
         std::uint32_t number = 0;
         /// Whether the search can use its fast path for this handler call. The input must be a

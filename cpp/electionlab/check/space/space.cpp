@@ -45,9 +45,10 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// Appends the names of the checked invariants to `names`. Name i belongs to bit i in a mask of
-// violated invariants. The invariants of single nodes come first, followed by "one leader per
-// epoch" and the invariants of global states. The predicates on steps (`between`) come last.
+// Appends the names of the checked invariants to `names`, so that name i belongs to bit i in a mask
+// of violated invariants. The order is: invariants of single nodes, "one leader per epoch",
+// invariants of global states, and predicates on steps (`between`). Returns the checks to apply
+// after each handler call.
 Reactions::Checks Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                          std::vector<std::string>& names) {
     Reactions::Checks checks;
@@ -161,7 +162,8 @@ bool Space::exceeds_copy_bound(GlobalState in_flight, std::uint32_t item) const 
            std::count(in_flight.begin(), in_flight.end(), item) >= *settings_.bounds.copies;
 }
 
-// Both lists of messages are sorted in the same order, so a subsequence test is enough.
+// Both states keep their messages sorted in the same order. So it is enough to test whether the
+// messages of `fewer` are a subsequence of the messages of `more`.
 bool Space::has_messages_of(GlobalState more, GlobalState fewer) const {
     std::size_t next = head_;
     for (const MessageId message : items(more)) {
@@ -188,9 +190,9 @@ bool Space::gains_nothing(GlobalState state, const Transition& transition) const
 }
 
 // Sorts the messages and timers that start at `state[begin]`, so that equal states have the same
-// encoding. The sort key is the hash of the content, because ids depend on thread timing. With FIFO
-// links, the sort key is the link instead, so the messages of one link stay in the order of
-// sending.
+// encoding. They are sorted by the hash of their content, because their ids depend on which thread
+// saw them first. With FIFO links, the messages are only grouped by link, because each link must
+// keep the order of sending.
 void Space::sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const {
     const auto first = state.begin() + static_cast<std::ptrdiff_t>(begin);
     if (settings_.network != NetworkKind::fifo) {

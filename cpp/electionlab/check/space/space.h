@@ -148,6 +148,7 @@ class Space {
     /// Adds `by` to every nonzero epoch in the state.
     void raise(std::vector<std::uint32_t>& state, Epoch by);
     /// Whether the step would have the same effect if all epochs were increased by the same amount.
+    /// The liveness check relies on this when it renumbers the epochs.
     [[nodiscard]] bool shifts(const Transition& t) const {
         return !is_handled(t.step) || reactions_[t.reaction].shifts;
     }
@@ -155,10 +156,10 @@ class Space {
     [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.
     [[nodiscard]] std::uint64_t broken(GlobalState state) const;
-    /// Returns one bit for each invariant that `state` violates. The caller must already have
-    /// checked the previous state, `before`. The check is skipped if no node has changed and the
-    /// user gave no `always` predicates. The result is then 0, because no new violation is
-    /// possible.
+    /// Returns one bit for each invariant that `state` violates, given that its predecessor
+    /// `before` has already been checked. The built-in invariants depend only on the nodes' states.
+    /// So if no node has changed and the user gave no `always` predicates, this function skips the
+    /// check and returns 0.
     [[nodiscard]] std::uint64_t broken_since(GlobalState before, GlobalState state) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, state.begin());

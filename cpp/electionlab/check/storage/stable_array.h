@@ -62,8 +62,8 @@ class StableArray {
 
     EL_HOT static Place place_of(std::uint32_t id) {
         const std::uint32_t n = id + first;
-        // The `| first` does not change the bit width. It only shows the compiler that the argument
-        // is not 0.
+        // `n` is at least `first`, so `| first` does not change the result. It tells the compiler
+        // that the argument is never 0, so the compiler can omit the test for 0.
         const auto top = static_cast<std::uint32_t>(std::bit_width(n | first)) - 1;
         return {top - 8, n - (1U << top)};
     }

@@ -52,8 +52,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
         t.ns = std::max<std::int64_t>(0, t.ns);
         const bool ages = t.ns > 0 && !is_never(t);
         if (!ages && i < owners.size()) {
-            // This timestamp no longer ages, so it does not matter which node's clock produced it.
-            // Reset that node (the timestamp's owner) to the default.
+            // A timestamp's owner is the node whose clock produced it, and the owner determines how
+            // fast the timestamp ages. This timestamp no longer ages, so reset its owner to make
+            // equivalent states compare equal.
             owners[i] = otherwise;
         }
         any_ages = any_ages || ages;
@@ -64,9 +65,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
 // --- detecting handlers that depend on the clock's value ---
 
 void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
-    // A handler's result must not depend on the clock if the checker does not know the clock's
-    // value. That is the case if clocks are not modelled or their rates are unknown. Test for such
-    // a dependence by rerunning the handler at a much later time.
+    // The checker does not know the clock's value if clocks are not modelled or their rates are
+    // unknown. A handler must then not depend on that value. To test this, rerun the handler at a
+    // much later time and compare the results.
     const bool known =
         instance_.clocks && (instance_.clocks->exact || instance_.clocks->since_start);
     if (invocation.is_handled() && !reads_clock_ && !known) {
@@ -78,11 +79,11 @@ void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
     }
 }
 
-// Tests whether the handler's result depends only on the age of its timestamps. If the result
-// depends on more, this function sets `reads_clock_`. The first test reruns the handler with all
-// clocks and timestamps moved forward. The second test concerns the timestamps that are stored as 0
-// because they are too old to track. It reruns the handler with those timestamps moved further into
-// the past. This function also records which node's clock produced each timestamp.
+// Checks that the handler depends only on the ages of its timestamps, and sets `reads_clock_`
+// otherwise. There are two tests, and each reruns the handler and expects an equivalent result. The
+// first test moves all clocks and timestamps forward. The second test takes the timestamps that are
+// too old to track (stored as 0) and makes them even older. This function also records which node's
+// clock produced each timestamp.
 void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) {
     if (rates_differ_) {
         // Assume at first that each timestamp comes from this node's own clock. The reruns below
@@ -105,8 +106,8 @@ void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) 
     }
 }
 
-// Returns the nanoseconds that are added to the clock of `node` when a handler is rerun at a later
-// time.
+// Returns how many nanoseconds to add to the clock of `node` for a test that reruns a handler at a
+// later time. The result is `by` if all clocks run at the same rate.
 std::int64_t ClockModel::shift_of(NodeId node, std::int64_t by) const {
     // If the clock rates differ, move each node's clock by a different amount. The amount by which
     // a timestamp moves then shows which clock produced it. The formula ensures that no amount
@@ -130,10 +131,10 @@ Outcome ClockModel::run_shifted(Invocation invocation, std::int64_t by) {
     return handlers_.run(invocation, Duration{shift_of(node.node, by)});
 }
 
-// Compares a handler's first outcome with the outcome `again` of a rerun in which the clocks were
-// moved forward. Returns true if only the timestamps differ, and each timestamp has moved as far as
-// some node's clock. A timestamp may also stay unchanged if it means "never" or is too old to track
-// (stored as 0).
+// Whether a handler gave an equivalent result when it was rerun with all clocks moved forward.
+// `first` is the original outcome, and `again` is the outcome of the rerun. Only the timestamps may
+// differ, and each must have moved as far as some node's clock. A timestamp may stay unchanged if
+// it means "never" or is too old to track (stored as 0).
 bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t by) const {
     bool same = first.sends.size() == again.sends.size() &&
                 have_shifted(instance_.instants(first.after), instance_.instants(again.after),
@@ -147,9 +148,10 @@ bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t 
     return same && handlers_.same(first, again);
 }
 
-// Whether each timestamp has moved from `first` to `again` exactly as far as some node's clock was
-// moved. This function records that node in `owners`, and resets the timestamp in `again` to its
-// value in `first`.
+// Compares the timestamps from a handler call (`first`) with those from a rerun with the clocks
+// moved forward (`again`). Returns whether each timestamp has moved exactly as far as some node's
+// clock, and records that node in `owners`. It also resets `again` to `first`, so that the caller
+// can compare the rest of the two outcomes directly.
 bool ClockModel::have_shifted(const Instants& first, const Instants& again,
                               std::vector<NodeId>& owners, std::int64_t by) const {
     bool same = first.size() == again.size();
@@ -167,10 +169,10 @@ bool ClockModel::have_shifted(const Instants& first, const Instants& again,
     return same;
 }
 
-// Reruns the handler with older timestamps. A timestamp that is too old to track is stored as 0,
-// and this function moves each such timestamp into the past by a different amount. If `way` is 0,
-// the amounts are a few nanoseconds. If it is 1, they are large and grow from one timestamp to the
-// next. If it is 2, they are large and shrink.
+// Reruns the handler to test that it treats all very old timestamps alike. A timestamp that is too
+// old to track is stored as 0, and this function moves each such timestamp into the past by a
+// different amount. `way` selects the amounts: 0 for a few nanoseconds, 1 for large increasing
+// amounts, and 2 for large decreasing amounts.
 Outcome ClockModel::run_older(Invocation invocation, int way, std::int64_t oldest) {
     std::int64_t i = 0;
     const auto back = [&](const Instants& instants) {

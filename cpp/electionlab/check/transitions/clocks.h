@@ -1,5 +1,6 @@
-// Models the nodes' clocks for the checker. It ages the timestamps in node states and messages (see
-// `Clocks`), and detects handlers that depend on more than the age of a timestamp.
+// Models the nodes' clocks for the checker. To let time pass, the model makes the timestamps in
+// node states and messages older (see `Clocks`). That is sound only if handlers use nothing but the
+// age of a timestamp, so the model also detects handlers that break this rule.
 #pragma once
 
 #include <cstddef>

@@ -21,9 +21,9 @@ constexpr std::uint64_t unmix64(std::uint64_t z) {
 }
 static_assert(unmix64(mix64(0x0123'4567'89ab'cdefULL)) == 0x0123'4567'89ab'cdefULL);
 
-/// Returns a random stream that is constructed to give a chosen outcome. If the range of 64-bit
-/// values is divided into `choices` equal parts, the stream's value at position `index` falls into
-/// part number `choice`.
+/// Returns a random stream that forces one draw to have a chosen outcome. The draw reads the 64-bit
+/// value at position `index` of the stream. It has `choices` equally likely outcomes, each covering
+/// an equal part of the 64-bit range. The returned stream gives outcome number `choice`.
 constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
                                    std::uint32_t choices) {
     const std::uint64_t part = ~std::uint64_t{0} / choices;
@@ -41,8 +41,8 @@ struct Draw {
     std::uint32_t choices = 1;
 };
 
-/// Returns the first seed below `limit` for which a simulated cluster makes these draws, or nullopt
-/// if there is none.
+/// Finds a seed with which the simulator reproduces the given random draws. Returns the first such
+/// seed below `limit`, or nullopt if there is none.
 std::optional<std::uint64_t> seed_that_draws(std::span<const Draw> draws, std::uint64_t limit);
 
 }  // namespace electionlab::check

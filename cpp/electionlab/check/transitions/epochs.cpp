@@ -40,9 +40,9 @@ bool Epochs::shifts_by(Epoch by, Invocation invocation, Outcome expected) {
     return handlers_.same(expected, again);
 }
 
-// Whether any epoch in the node's state or in the message is 0. The checker tests a handler by
-// rerunning it with all nonzero epochs increased. An epoch of 0 stays 0 in that test, so even a
-// correct handler may give a different result if it increments that epoch.
+// Whether any epoch in the node's state or in the message is 0. The checker reruns each handler
+// with all nonzero epochs increased, and expects the resulting epochs to increase equally. An epoch
+// of 0 is not increased, so a correct handler that increments it can fail this test.
 bool Epochs::has_zero_epoch(const Invocation& invocation) const {
     const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
         return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });

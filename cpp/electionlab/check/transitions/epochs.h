@@ -28,8 +28,9 @@ class Epochs {
         instance_.raise_epochs(thing, by);
     }
     /// Reruns the handler with all nonzero epochs increased by the same amount, and returns whether
-    /// the handler behaves the same. A difference is legitimate only if some epoch is 0. Otherwise
-    /// this method throws, because the protocol's declared epoch fields do not behave like epochs.
+    /// the handler behaves the same. An epoch of 0 is not increased, so it can explain a
+    /// difference. If the handler behaves differently although no epoch is 0, this method throws,
+    /// because the protocol has declared its epoch fields wrongly.
     [[nodiscard]] bool shifts(const Invocation& invocation, const Outcome& first);
 
  private:

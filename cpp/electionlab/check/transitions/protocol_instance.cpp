@@ -22,9 +22,9 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
 }
 
 // Returns the horizon, which is the maximum age of a timestamp that the checker tracks. The horizon
-// is also the constant value that all clocks show. By default it is twice the longest duration in
-// the protocol's options plus the longest message delay, because the options limit how long a
-// timestamp can matter.
+// is also the constant value that all clocks show. The durations in the protocol's options limit
+// how long a timestamp can matter, so the default is 2 * (longest such duration) + (longest message
+// delay).
 Duration horizon_of(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {

@@ -76,8 +76,9 @@ class ProtocolInstance {
         return own == own_options.end() ? options.get() : own->second.all.get();
     }
 
-    // These functions return pointers to the parts of a node's state. Stored states are shared, so
-    // write through these pointers only if `n` is a copy.
+    // These functions return writable pointers to the parts of a node's state, although `n` is
+    // const. The checker shares its stored node states, so a caller may write only to its own copy
+    // of a state.
     [[nodiscard]] void* disk(const LocalState& n) const { return type().disk(cell(n)); }
     [[nodiscard]] void* memory(const LocalState& n) const { return type().memory(cell(n)); }
     [[nodiscard]] void* published(const LocalState& n) const { return type().published(cell(n)); }

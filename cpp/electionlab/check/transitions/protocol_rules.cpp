@@ -216,9 +216,8 @@ class ProtocolRules final : public Rules {
 
  private:
     // Checks the node states `locals` against the protocol's cluster-wide properties, and returns
-    // one bit for each violated property. To avoid heap allocation, it uses stack arrays for up to
-    // `capacity` nodes. It copies each node's `View` (role, leader and epoch) because a `View` is
-    // small, but it passes the full states as pointers.
+    // one bit for each violated property. To avoid heap allocation, it collects the nodes in arrays
+    // on the stack, so there must be at most `capacity` nodes.
     template <std::size_t capacity>
     std::uint64_t broken_properties_up_to(std::span<const LocalId> locals) const {
         std::array<const void*, capacity> states;

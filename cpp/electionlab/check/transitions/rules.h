@@ -202,10 +202,11 @@ class Rules {
     /// messages are shown as absolute times instead.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
-    /// Converts a message to a dictionary, so that a simulation can replay it. The timestamps are
-    /// converted for a cluster whose clocks started at `clock_value()` and have run for `ticks`
-    /// ticks. If a timestamp was too old for the checker to track, its true value may be earlier,
-    /// and the dictionary gets the key "long_ago".
+    /// Converts a message to a dictionary, so that a simulation can replay a run that the checker
+    /// found. The checker's clocks stand still but a simulation's clocks advance, so the timestamps
+    /// are converted. The simulation's clocks must have started at `clock_value()` and run for
+    /// `ticks` ticks. The dictionary gets the key "long_ago" if a timestamp was too old for the
+    /// checker to track, because its true value may then be earlier.
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
     [[nodiscard]] virtual Duration clock_value() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;

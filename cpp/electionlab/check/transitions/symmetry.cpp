@@ -25,8 +25,9 @@ LocalState permuted(const ProtocolInstance& instance, LocalState node,
     }
     instance.protocol.rename(Part::memory, instance.memory(node), names);
     rename(node.owners, names);
-    // Rename the peers in the armed per-peer timers too. The protocol's `rename` does not cover the
-    // timers, because they are not among its fields.
+    // A node can have one timer for each peer, so move each such armed timer to the peer's new id.
+    // The protocol's `rename` does not do this, because timers are stored outside the protocol's
+    // own state.
     std::uint64_t armed = 0;
     for (std::size_t slot = 0; slot < instance.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {
