@@ -17,8 +17,8 @@ using List = Value::List;
 constexpr std::int64_t max_events = 20'000;
 constexpr std::int64_t animation_events = 200;
 constexpr std::int64_t max_compared_rows = 200;
-// An exported recording stores a full snapshot once per this many events. For the events in
-// between, it stores only the differences from the previous snapshot.
+// An exported recording stores a full snapshot of the cluster once every `key_interval` events. For
+// each event in between, it stores only what that event changed.
 constexpr std::int64_t key_interval = 128;
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
@@ -201,8 +201,9 @@ Value Session::answer(const Value& request) {
     for (Branch& each : branches_) {
         each.refresh();
     }
-    // Build the error message for an unknown request, which lists all valid requests. The list
-    // includes "export", although the session's caller handles that request.
+    // Prepare the error message for an unknown request. The loop below appends the name of each
+    // valid request. "export" is listed here because it is valid too, although the session's caller
+    // handles it.
     std::string error = "do=" + show(request["do"]) + ": must be one of export";
     try {
         for (const auto& [name, handler] : handlers) {
@@ -251,9 +252,10 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
     return reply;
 }
 
-// Returns the number of the event that the debugger's page shows, which is `request["event"]`. A
-// request with the key `at_ms` comes from a running animation. An animation can be ahead of the
-// recorded run, so its event number may exceed the last recorded event.
+// Validates and returns `request["event"]`, the number of the event that the debugger's page shows.
+// Normally that event must be part of the recorded run. But a running animation can be ahead of the
+// recorded run, so its requests may name a later event. Such requests are recognised by their key
+// `at_ms`.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
     return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
@@ -299,9 +301,9 @@ Value::Dict Session::seek(const Value& request) {
     return state(request);
 }
 
-// Returns the snapshots and trace rows that the debugger's page needs to animate the run from a
-// given event on. Events beyond the end of the recorded run are simulated on a copy of the cluster,
-// so the run is unchanged.
+// Returns the snapshots and trace rows that the debugger's page needs to animate the run, starting
+// at `request["event"]`. The animation may go beyond the end of the recorded run. Those further
+// events are simulated on a copy of the cluster, so the recorded run is unchanged.
 Value::Dict Session::animation(const Value& request) {
     const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
@@ -409,8 +411,9 @@ Value::Dict Session::act(const Value& request) {
     }
 
     go_to(event);
-    // An action at a past event replaces all later events. Save those events as a branch, unless
-    // the request says that the user has never seen them.
+    // An action at a past event discards all later events. Save those events as a branch, so that
+    // the user can return to them. That is unnecessary if the request says that the user has never
+    // seen them.
     if (request["unseen"] != Value(true)) {
         save_later_events(true);
     }
@@ -462,8 +465,8 @@ Value::Dict Session::switch_to(const Value& request) {
 // --- inspecting the run --------------------------------------------------------------------------
 
 // Compares the current branch of the run with another branch. The reply holds a snapshot of the
-// other branch, by default at the current simulated time. It also holds the trace rows that each
-// branch has added since the two diverged.
+// other branch, which by default is taken at the current branch's simulated time. It also holds the
+// trace rows that each branch has added since the two diverged.
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];

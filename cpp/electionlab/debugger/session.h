@@ -23,8 +23,8 @@ namespace electionlab::debugger {
 /// effect immediately are allowed.
 std::vector<std::string> allowed_actions();
 
-/// Callbacks for a program that embeds the debugger and wraps each cluster in an object of its own,
-/// as the Python bindings do.
+/// Callbacks through which the program that embeds the debugger learns of new branches and events.
+/// The Python bindings need them, because they wrap each cluster in a Python object.
 struct Host {
     /// Copies the cluster of the current branch for a new branch.
     std::function<std::shared_ptr<Cluster>(Cluster&)> fork = [](Cluster& c) { return c.fork(); };
@@ -41,11 +41,12 @@ struct Branch {
     std::int64_t parent = -1;
     /// The number of the last event that this branch shares with its parent.
     std::int64_t parted = 0;
-    /// If set, the branch ends at this event, although its cluster has recorded later events. A
-    /// fork or an undo sets this field, and the next new event clears it.
+    /// If set, the branch ends at this event, and any later events that its cluster has recorded
+    /// are hidden. A fork or an undo sets this field, and the next new event clears it.
     std::optional<std::int64_t> end{};
-    /// True if the user applied an action at a past event, and this branch was created to save the
-    /// events that were replaced. Undoing that action switches back to this branch.
+    /// Whether this branch holds events that an action displaced. When the user applies an action
+    /// at a past event, the later events are saved in a new branch with this flag. Undoing the
+    /// action switches back to that branch.
     bool displaced = false;
     /// A counter that is incremented whenever the branch's trace changes.
     std::int64_t version = 0;
@@ -93,8 +94,9 @@ class Session {
     // Each of these functions handles one kind of request. The comment next to a function lists the
     // keys that it reads from the request.
     Dict hello(const Value& request);
-    // Reads the key `version`, which identifies the trace that the debugger's page already has. The
-    // reply includes the timeline only if that version is outdated.
+    // Returns the current state of the session. The request's key `version` says which version of
+    // the trace the debugger's page already has. The reply includes a summary of the trace
+    // (`timeline`) only if that version is outdated.
     Dict state(const Value& request);
     Dict animation(const Value& request);  // reads the request's key `event`
     Dict step(const Value& request);

@@ -81,8 +81,8 @@ Value node_of(const Cluster& cluster, NodeId node) {
     return result;
 }
 
-// Returns the pending events as a dictionary. An event has the same key in every snapshot, so that
-// the differences between consecutive snapshots stay small.
+// Returns the pending events as a dictionary. An event keeps the same dictionary key for as long as
+// it is pending, so that the differences between consecutive snapshots stay small.
 Dict pending_of(const Cluster& cluster) {
     const Description& protocol = cluster.description();
     Dict pending;

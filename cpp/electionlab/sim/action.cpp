@@ -12,9 +12,10 @@
 namespace electionlab {
 namespace {
 
-// Says which symbolic node names, such as "leader" or "random", a parser accepts. A value n accepts
-// the `Target` values from 1 to n. `untriggered` accepts every name except "trigger", because
-// "trigger" is valid only inside a `when` action.
+// Says which symbolic node names a parser accepts in place of a node number. `none` accepts no
+// name, `leader` accepts only "leader", and `all` accepts every name. `untriggered` accepts every
+// name except "trigger", which is valid only inside a `when` action. Each enumerator's value is the
+// highest `Target` value that it accepts.
 enum class Targets : std::uint8_t { none, leader, untriggered = 3, all };
 Action read_action(const Value& value, const ActionScope& scope, Targets targets);
 
@@ -142,8 +143,8 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Returns a copy of `fields` in which every field that holds node ids is limited to the ids of this
-// cluster.
+// Returns a copy of the field descriptions `fields` with narrower ranges, so that validation
+// rejects node ids that do not exist in this cluster.
 std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
     for (FieldInfo& field : fields) {
         const bool is_node = field.high == std::numeric_limits<NodeId>::max();
@@ -292,8 +293,9 @@ bool has_links(ActionKind kind) {
     return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
-// Reads an action's senders and receivers. An action on a message in flight may name just one of
-// the two. Any other action that names one must also name the other.
+// Reads an action's "sender" and "receiver" into `action.groups`. An action on a message in flight
+// may give only one of the two keys. All other actions must give both keys or neither, and `send`
+// must give both.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
     const Value& sender = in.take("sender");
     const Value& receiver = in.take("receiver");

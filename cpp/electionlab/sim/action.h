@@ -1,7 +1,8 @@
 // An `Action` is any outside intervention in a running cluster, such as a fault or a command.
 //
-// Manual, scheduled, conditional and random faults all use this one type. A run can therefore be
-// replayed from its configuration, its seed, and its actions with their step numbers.
+// Manual, scheduled, conditional and random faults are all expressed as actions. A run can
+// therefore be replayed from its configuration, its seed, and a list of which action was applied at
+// which step.
 #pragma once
 
 #include <cstdint>
@@ -64,8 +65,8 @@ enum class ActionKind : std::uint8_t {
 /// The number of action kinds.
 inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::set_options) + 1;
 
-/// Selects the node that an action applies to. Symbolic targets are resolved when the action is
-/// executed.
+/// Selects the node that an action applies to. A symbolic target, such as `leader`, is replaced
+/// with an actual node at the moment when the action is executed.
 enum class Target : std::uint8_t {
     node,      ///< the node given by number
     leader,    ///< the acting leader with the highest epoch
@@ -100,9 +101,9 @@ struct Condition {
 
 struct Action;
 
-/// A schedule that repeats an action, such as a crash, at random times. Each repetition draws new
-/// nodes if the action's target is `random`. It also draws new nodes for a partition or a cut that
-/// names no nodes. Each plan has its own stream of random numbers.
+/// A schedule that repeats an action, such as a crash, at random times. If the action's target is
+/// `random`, each repetition picks a new node. If the action is a partition or a cut that names no
+/// nodes, each repetition picks new nodes too. Each plan has its own stream of random numbers.
 struct FaultPlan {
     std::shared_ptr<const Action> action{};
     Distribution interval = Distribution::exponential(seconds(10));  ///< time between actions
@@ -122,16 +123,16 @@ struct Action {
     NodeId node = no_node;
     bool lose_disk = false;                  ///< whether a restart finds an empty disk
     std::optional<Duration> repair_after{};  ///< if set, a crash or pause ends after this long
-    /// The nodes that the action applies to. For a partition, each group is one side. A single
-    /// group is cut off from all other nodes. For actions on links and messages, groups[0] holds
-    /// the senders and groups[1] holds the receivers.
+    /// The groups of nodes that the action applies to. For a partition, each group is one side. If
+    /// a partition has only one group, all other nodes form the second side. For actions on links
+    /// and messages, groups[0] holds the senders and groups[1] holds the receivers.
     std::vector<std::vector<NodeId>> groups{};
     /// Whether an action on links affects both directions. When an action is parsed, the default is
     /// true for `set_link` and false for `cut` and `heal`.
     bool both_ways = false;
-    /// The number of the message to deliver, drop, duplicate or delay. If it is 0, the action
-    /// selects the earliest message of kind `message_kind` from a node in groups[0] to a node in
-    /// groups[1].
+    /// The number of the message to deliver, drop, duplicate or delay. If the number is 0, the
+    /// action selects the message by its kind (`message_kind`), its sender (groups[0]) and its
+    /// receiver (groups[1]). Among the matching messages, it takes the one that is due first.
     std::int64_t message = 0;
     std::optional<std::uint8_t> copy{};  ///< selects one copy of a duplicated message
     std::string message_kind{};          ///< the kind of message to select, or to send
@@ -166,9 +167,9 @@ struct Action {
     /// Completes a partition that has only one group, by adding all other nodes as the second
     /// group.
     void cut_from_all_others(NodeId actors);
-    /// Returns whether the action needs a lookup when it is executed. It needs one if `groups`
-    /// holds a symbolic node such as "the leader". It also needs one if it selects a message by
-    /// kind instead of by number.
+    /// Returns whether the action's nodes or message must still be looked up when the action is
+    /// executed. That is the case if `groups` holds a symbolic node such as "the leader", or if the
+    /// action selects a message by kind instead of by number.
     [[nodiscard]] bool is_unresolved() const;
     [[nodiscard]] Value to_value() const;
 };

@@ -1,9 +1,9 @@
 // A calendar queue (Brown 1988), used as the event queue when many events are pending.
 //
 // Time is divided into buckets of equal length, called days. Each event is represented by a key.
-// The keys of the current day are in a heap. Each following day is an unsorted list in a ring
-// buffer. Keys that lie beyond the end of the ring are in an overflow heap. In the worst case a key
-// passes through both heaps. The length of a day adapts to the observed rate of events.
+// The keys of the current day are in a heap. The following days form a ring buffer, with one
+// unsorted list of keys per day. Keys that are too far in the future for the ring are in an
+// overflow heap. The length of a day adapts to the observed rate of events.
 #pragma once
 
 #include <algorithm>
@@ -125,8 +125,8 @@ class Calendar {
         mark(day, true);
         ++in_ring_;
     }
-    // Adds a key to the overflow heap, because its time lies beyond the last bucket of the ring. If
-    // the overflow heap grows large, the buckets are too short, so the ring is rebuilt.
+    // Adds a key to the overflow heap, because its time lies beyond the last bucket of the ring. A
+    // large overflow heap shows that the ring covers too little time, so the ring is then rebuilt.
     EL_COLD void put_far(QueueKey key) {
         far_.push(key);
         if (far_.size() > heads_.size()) {
@@ -225,8 +225,9 @@ class Calendar {
         rebuild(bits, queued, all_keys());
     }
 
-    // Rebuilds the ring of buckets when no measured event rate is available. The mean time between
-    // events is estimated from the earlier half of the queued keys.
+    // Rebuilds the ring of buckets when no measured event rate is available. The bucket length
+    // depends on the mean time between events, so that time is estimated from the earlier half of
+    // the queued keys.
     EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);

@@ -30,9 +30,9 @@ enum class StopWhen : std::uint8_t {
     violation,  ///< an invariant is violated
 };
 
-/// One entry of the journal from which a run can be replayed. It records that `action` was applied
-/// at time `at`, after step `after_step`. An entry without an action records that time advanced to
-/// `at`.
+/// One entry of the journal, which is the list of outside interventions that is needed to replay a
+/// run. The entry records that `action` was applied at time `at`, after step `after_step`. An entry
+/// without an action records that time advanced to `at`.
 struct JournalEntry {
     std::int64_t after_step = 0;
     Instant at;
@@ -69,9 +69,9 @@ class Cluster {
     virtual bool run(Instant until, std::int64_t max_steps, StopWhen stop,
                      const std::function<bool(const Event&)>& watch) = 0;
 
-    /// Resets the cluster to time 0 with the same seed but another trial number, which gives it
-    /// different random numbers. This is faster than making a new cluster. Throws `InvalidArgument`
-    /// if the cluster records its history.
+    /// Resets the cluster to time 0 for another run. The seed stays the same, but the new `trial`
+    /// number gives the run different random numbers. Resetting is faster than making a new
+    /// cluster. Throws `InvalidArgument` if the cluster records its history.
     virtual void start_trial(std::uint64_t trial) = 0;
 
     // --- undo and replay ---
@@ -101,9 +101,9 @@ class Cluster {
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
     [[nodiscard]] virtual std::vector<PendingEvent> pending() const = 0;
-    /// Returns whether the condition is true now. A condition on a message is true if such a
-    /// message is in flight. Any other condition is true if a node has the given role and has
-    /// reached the given epoch.
+    /// Returns whether the condition is true now. If the condition names a kind of message, it is
+    /// true while such a message is in flight. Otherwise it is true while a node has the
+    /// condition's role and has reached the condition's epoch.
     [[nodiscard]] virtual bool holds(const Condition& condition) const = 0;
     /// A node's state as a dictionary: {"disk": {...}, "memory": {...}, "clock_ms": ..., ...}.
     [[nodiscard]] virtual Value node(NodeId node) const = 0;
@@ -112,14 +112,15 @@ class Cluster {
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
     [[nodiscard]] virtual const FaultCounts& fault_counts() const = 0;
-    /// Returns traffic statistics. They count messages by kind and by node, and dropped messages by
-    /// reason. They also give the leaders' share of all traffic.
+    /// Returns traffic statistics: the number of messages by kind and by node, the number of
+    /// dropped messages by reason, and the leaders' share of all traffic.
     [[nodiscard]] virtual Value traffic() const = 0;
     /// Returns the trace of all steps so far. The trace is computed on demand, and the reference is
     /// valid only until the next call on this cluster.
     [[nodiscard]] virtual const Trace& trace() const = 0;
-    /// Extends the trace by at most `max_steps` steps, so that the caller can stay responsive.
-    /// Returns whether the trace is complete.
+    /// Writes the trace of at most `max_steps` further steps. Writing a long trace takes time, so a
+    /// caller that must stay responsive can do it in portions. Returns whether the trace is
+    /// complete.
     virtual bool write_trace(std::int64_t max_steps) const = 0;
     [[nodiscard]] virtual bool records() const = 0;
     [[nodiscard]] virtual std::uint64_t fingerprint() const = 0;
@@ -129,8 +130,9 @@ class Cluster {
     /// Explains why no leader can be elected in the current state. Returns an empty string if an
     /// election is possible.
     [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// Returns the likely reason why no leader has been elected, although an election is possible.
-    /// Returns an empty string if no reason is known.
+    /// Returns the likely reason why no leader has been elected, such as heavy message loss. It is
+    /// meant for cases in which an election is possible in principle. Returns an empty string if no
+    /// reason is known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
     /// What the cluster is currently doing. The Python bindings set this during each call, so that
@@ -144,8 +146,8 @@ NodeId find_node(const Cluster& cluster, const Value& node);
 /// Explains why the members do not all follow one leader, although a node acts as leader. Returns
 /// an empty string if all members agree on the leader, or if there is no leader.
 std::string why_not_agreed(Cluster& cluster);
-/// Converts the measures of a run to the dictionary that Python exposes as `metrics`. The keys of
-/// times end in their unit, as in `elapsed_ms`.
+/// Converts the measurements of a run, such as the time without a leader, to the dictionary that
+/// Python exposes as `metrics`. A key that holds a time ends in its unit, as in `elapsed_ms`.
 Value measures_to_value(const Monitor& monitor, Instant now);
 /// These two functions convert a journal of actions to and from the form that a trace file stores.
 Value journal_to_value(std::span<const JournalEntry> journal);

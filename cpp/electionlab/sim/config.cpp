@@ -36,8 +36,9 @@ void read_drift(Reader& in, NodeConfig& node) {
     node.clock_drift_max_ppb = ppb[1];
 }
 
-// Rejects an initial action that needs a running node, a leader, a timer or a message, because none
-// of these exists before the first event.
+// Throws if `action` cannot be applied before the first event of a run. At that point there is no
+// running node, no leader, no armed timer and no message in flight, so the action must not need any
+// of them.
 void refuse_before_start(const Action& action) {
     const auto refuse = [&](const std::string& what, const char* because) {
         invalid("actions", what,

@@ -34,11 +34,12 @@ struct NodeConfig {
     /// How much faster than true time the clock runs, in parts per billion. A slow clock has a
     /// negative drift.
     std::int64_t clock_drift_ppb = 0;
-    /// If this value exceeds `clock_drift_ppb`, each simulated run draws the node's drift at random
-    /// between the two values.
+    /// The upper end of a range of clock drifts whose lower end is `clock_drift_ppb`. If the two
+    /// ends differ, each simulated run draws the node's drift at random from the range.
     std::int64_t clock_drift_max_ppb = 0;
-    /// Whether the node has a monotonic clock. If false, setting the wall clock also changes the
-    /// clock that handlers read as `context.clock`. Timers are never affected.
+    /// Whether the node has a monotonic clock. Handlers read the time as `context.clock`. Without a
+    /// monotonic clock, that time jumps whenever the wall clock is set. Timers are unaffected by
+    /// such jumps in either case.
     bool monotonic_clock = true;
     /// Nodes with the same nonzero seed draw the same sequence of timeouts.
     std::uint32_t timeout_seed = 0;

@@ -34,14 +34,15 @@ struct Event {
 };
 
 /// An event that has not happened yet: a message in flight, an armed timer, a scheduled action or a
-/// node's start. An event of kind `waiting` is queued at a paused or busy node, or held back by a
-/// paused sender. Such an event cannot be run out of order.
+/// node's start. An event has the kind `waiting` if it is queued at a paused or busy node, or if a
+/// paused sender holds it back. The user cannot make a `waiting` event run ahead of its turn.
 struct PendingEvent {
     enum class Kind : std::uint8_t { message, timer, action, start, waiting };
 
     Kind kind = Kind::message;
-    /// The time at which the event is due. For an event that is queued at a busy node, this is the
-    /// earliest possible time. While a paused node holds the event, the time is `Instant::never()`.
+    /// The time at which the event is due. If the event is queued at a busy node, this is the
+    /// earliest time at which the node could handle it. If a paused node holds the event, the time
+    /// is `Instant::never()`.
     Instant at;
     WaitReason waits = WaitReason::none;  ///< why the event is queued
     NodeId node = no_node;                ///< the message's receiver, or the timer's owner
@@ -64,8 +65,9 @@ struct FaultCounts {
     std::int64_t lost = 0;  ///< messages lost at random
     std::int64_t duplicated = 0;
     std::int64_t held_up = 0;  ///< messages delayed by reordering or retransmission
-    /// The number of messages that were overtaken by a later message on the same link. Counting
-    /// starts only once a message has been sent on a link that can reorder messages.
+    /// The number of messages that were overtaken by a later message on the same link. The
+    /// simulation starts to count only after some message has been sent on a link with a nonzero
+    /// reorder probability.
     std::int64_t overtaken = 0;
     std::int64_t cut = 0;  ///< messages lost because their link was cut
     std::int64_t receiver_down = 0;

@@ -1,8 +1,8 @@
 // The priority queue of future events. It is a sorted array while it is small, and a calendar queue
 // once it is large.
 //
-// Events are ordered only by (time, sequence number), so both data structures give exactly the same
-// run.
+// The sorted array and the calendar queue both order events by (time, sequence number), so the
+// choice between them never changes a run.
 #pragma once
 
 #include <algorithm>
@@ -26,8 +26,9 @@ class SortedKeys {
  public:
     SortedKeys() = default;
     SortedKeys(const SortedKeys& other) { *this = other; }
-    // Copy the keys to the same offsets as in `other`. The offsets must be kept, because `close`
-    // marks an array as unused by moving `begin_` and `end_` to the end of the storage.
+    // Copies the keys to the same positions in the storage as in `other`. The positions matter even
+    // if there are no keys, because `close` marks an array as unused by pointing `begin_` and
+    // `end_` at the end of the storage.
     SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
@@ -42,8 +43,9 @@ class SortedKeys {
     /// Whether the keys reach the end of the storage. If so, call `move_down` before the next
     /// `push`.
     [[nodiscard]] bool is_at_end() const { return end_ == limit_; }
-    /// Takes the array out of use after its keys have moved to a calendar queue. The array then
-    /// appears both empty and full, so `EventQueue` sends every pop and push to the calendar queue.
+    /// Takes the array out of use after its keys have moved to a calendar queue. `EventQueue` pops
+    /// from the calendar queue if the array is empty, and pushes to the calendar queue if the array
+    /// is full. This function therefore makes the array appear both empty and full.
     void close() { begin_ = end_ = limit_; }
     void move_down() {
         end_ = std::copy(begin_, end_, keys_);
@@ -89,8 +91,8 @@ class EventQueue {
     EventQueue& operator=(EventQueue&&) = default;
     ~EventQueue() = default;
 
-    // The sorted array is tested first, so that small clusters do not spend time on checking the
-    // calendar queue.
+    // Small clusters use only the sorted array. It is tested first, so that they rarely need to
+    // look at the calendar queue.
     [[nodiscard]] bool empty() const {
         return sorted_.empty() && (!calendar_ || calendar_->empty());
     }

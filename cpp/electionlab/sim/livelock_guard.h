@@ -13,9 +13,10 @@ class LivelockGuard {
  public:
     explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
-    /// Adds `events` to the number of events since time last advanced. Throws `std::runtime_error`
-    /// once that number reaches max(100,000, 20 n²), where n is the number of nodes. The limit is
-    /// high enough for all pairs of nodes to exchange messages within one instant.
+    /// Counts the events that run at one instant of simulated time, and adds `events` to that
+    /// count. Throws `std::runtime_error` once the count reaches max(100,000, 20 n²), where n is
+    /// the number of nodes. The limit is high enough for all pairs of nodes to exchange messages
+    /// within one instant.
     void count(Instant now, std::int64_t events);
 
  private:

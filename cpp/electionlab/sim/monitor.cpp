@@ -100,7 +100,8 @@ void Monitor::update_agreement_with_configuration(std::span<const View> views) {
 }
 
 void Monitor::update_agreement(std::span<const View> views, Instant now) {
-    // A majority can follow at most one acting leader, so only that leader needs to be examined.
+    // Find the one leader that a majority might follow, and store it in `named`. Two leaders cannot
+    // both have a majority, so the other leaders need not be examined.
     NodeId named = no_node;
     if (acting_.size() == 1) {
         named = acting_.front();
@@ -108,8 +109,9 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
         named = pick_among_leaders(views);
     }
     majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    // Assume here that no link is cut. If links may be cut, the simulation corrects `connected_`
-    // afterwards by calling `on_links`.
+    // `connected_` says whether a leader can reach a majority. The monitor does not know the
+    // network, so it assumes here that no link is cut. If links may be cut, the simulation corrects
+    // the value afterwards by calling `on_links`.
     connected_ = !acting_.empty() && has_quorum(live_, members_);
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
@@ -137,8 +139,8 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
     }
 }
 
-// Updates the measures after a node's role has changed. It is also called when a node keeps a role
-// other than follower but changes its leader or epoch.
+// Updates the counts of leaders, candidates and elections after a node's role has changed. It is
+// also called if a node that is not a follower keeps its role but changes its leader or epoch.
 void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step, std::span<const View> views) {
     live_ += live(after) ? 1 : 0;
@@ -228,8 +230,8 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
     }
 }
 
-// Records that an epoch has a leader. If the epoch was already counted as a split vote,
-// `split_votes` is decremented again.
+// Records that an epoch has a leader. An epoch without a leader is counted as a split vote as soon
+// as a later epoch has a candidate. If this epoch was counted in that way, the count is taken back.
 void Monitor::note_win(Epoch epoch) {
     EpochRecord* const record = epoch > 0 ? record_of(epoch) : nullptr;
     if (record == nullptr || record->won) {
@@ -302,9 +304,10 @@ void Monitor::set_leader(NodeId node, Epoch epoch) {
 }
 
 // Called when the most recent leader stops acting as leader. Sets `gave_up_` if the leader crashed
-// or stepped down by itself. A pause does not set it, and neither does being forced out. A leader
-// counts as forced out if it saw a newer epoch. In a protocol without epochs, it counts as forced
-// out if another node is a candidate.
+// or stepped down by itself, so that the next election is not counted in `false_elections`. A
+// leader that was paused or forced out has not given up. A leader counts as forced out if it saw a
+// newer epoch. In a protocol without epochs, it counts as forced out if another node is a
+// candidate.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
     const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);

@@ -117,24 +117,27 @@ class Monitor {
             update_agreement(views, now);
         }
     }
-    /// Called when a member crashes or is paused before it has started. From then on, `agreed()` no
-    /// longer waits for this member to start.
+    /// Called when a member crashes or is paused before it has started. `agreed()` is normally
+    /// false until every member has started. After this call, `agreed()` no longer waits for this
+    /// member.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Records whether an acting leader has two-way links to a majority of the members. Only live
-    /// members count, and the leader counts itself. Call this function after every change of a
-    /// link. While links may be cut, also call it whenever a node's role, leader or epoch changes.
+    /// Records whether some acting leader has two-way links to a majority of the members. That
+    /// majority includes the leader itself, and must consist of live members. Call this function
+    /// after every change of a link. While links may be cut, also call it whenever a node's role,
+    /// leader or epoch changes.
     void on_links(bool connected, Instant now) {
         advance(now);
         connected_ = connected;
     }
-    /// Called when the leader's cluster membership has changed. From now on, only the nodes in
-    /// `members` must follow the leader for `agreed()` to be true. Only the voters among those
-    /// nodes count towards a majority.
+    /// Called when the cluster membership, as the leader sees it, has changed to `members`. From
+    /// now on, `agreed()` requires only the nodes in `members` to follow the leader. Only the
+    /// voters among those nodes count towards a majority.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
     /// The cluster membership that the leader uses. It is empty if the protocol has no membership
     /// changes.
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
-    /// Records a fault, so that the next leader change is not counted in `unexplained_changes`.
+    /// Records that a fault has occurred. The fault may explain the next leader change, so that
+    /// change is not counted in `unexplained_changes`.
     void on_fault(Instant now) {
         fault_since_change_ = true;
         last_fault_ = now;

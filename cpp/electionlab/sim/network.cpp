@@ -24,9 +24,9 @@ std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
     const Duration longest = std::max(seconds(120), retransmission_timeout);
     Duration waited{};
     Duration timeout = retransmission_timeout;
-    // `all_lost` is the probability that every transmission so far is lost. It shrinks with each
-    // retry. The loop compares the same random number with it each time, so one random number
-    // decides how many transmissions are lost.
+    // One random number, `word`, decides how many transmissions in a row are lost. `all_lost` is
+    // the probability that all transmissions so far are lost, so it shrinks with each retry. The
+    // loop continues as long as the random number falls within that probability.
     double all_lost = loss;
     for (int resent = 0; chance(word, all_lost); ++resent) {
         if (resent == retries) {

@@ -66,8 +66,8 @@ class Network {
     /// Whether all links have the same settings and do nothing but delay messages. It is false if
     /// any link is cut, enforces FIFO order, or can lose, duplicate or reorder messages.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
-    /// A quick, conservative test of whether some link blocks all messages. It may return true
-    /// although no link does.
+    /// Returns false if it is certain that no link blocks all messages. The test is quick but
+    /// conservative, so true means only that such a link may exist.
     [[nodiscard]] bool may_be_partitioned() const {
         return cuts_ != 0 || !exceptions_.empty() || everywhere_.loss >= 1;
     }

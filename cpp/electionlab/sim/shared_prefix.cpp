@@ -36,8 +36,9 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     }
 }
 
-// Returns whether trials with this configuration can share their beginning. They can if timeouts
-// and message delays are their only random quantities.
+// Returns whether all simulated runs (trials) with this configuration begin with the same events,
+// so that those events need to be simulated only once. This requires that timeouts and message
+// delays are the only random quantities.
 bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
@@ -95,10 +96,12 @@ Instant SharedPrefix::first_random_event(const Simulation& simulation,
     return first;
 }
 
-// Lists the messages in flight that need a new random delay in each trial. The list is empty if
-// delays are constant. If delays are random, the shared prefix ends before any message arrives. All
-// sent messages are then still in the queue, so counting each sender's messages gives the index of
-// each message's random number.
+// Lists the messages in flight whose delay each trial must draw again. The list is empty if delays
+// are constant.
+//
+// To draw a message's delay, a trial must know how many messages its sender had sent before. That
+// number can be counted from the event queue. With random delays the shared prefix ends before any
+// message arrives, so every sent message is still queued.
 std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
     const Simulation& simulation) {
     std::vector<RandomMessage> messages;

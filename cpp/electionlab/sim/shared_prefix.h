@@ -1,9 +1,10 @@
 // Speeds up a series of simulated runs (trials) by simulating their common beginning only once.
 //
-// Until the first event whose time is random, all trials run the same events. They differ only in
-// when their pending timers will expire and their messages will arrive. Each trial therefore copies
-// the simulation after this shared prefix, and draws only those times. The result is exactly the
-// run that the trial would get by starting from time 0.
+// All trials run the same events until the first event whose time is random. These events are the
+// shared prefix. At the end of the prefix, trials differ only in when their pending timers will
+// expire and their messages will arrive. Each trial therefore starts from a copy of the simulation
+// at that point, and draws only those times. The result is exactly the same as if the trial had
+// started at time 0.
 #pragma once
 
 #include <cstddef>

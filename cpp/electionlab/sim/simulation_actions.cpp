@@ -31,8 +31,8 @@ const Event& Simulation::apply(const Action& asked) {
             const NodeId node = action.target == Target::node
                                     ? action.node
                                     : resolve(action.target, action.kind, no_node, nullptr);
-            // `resolve` may have drawn a random node. Rewind the random stream, so that `execute`
-            // draws the same node again.
+            // `resolve` was called only to validate the options, but it may have drawn a random
+            // node. Rewind the random stream, so that `execute` draws the same node again.
             target_draws_ = draws;
             if (node != no_node) {
                 (void)changed_options(node, action);
@@ -128,8 +128,9 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
             if (const Target target = target_of(node); target != Target::node) {
                 node = resolve(target, action.kind, trigger, word != nullptr ? &drawn : nullptr);
                 drawn = mix64(drawn);
-                // In a partition such as [["leader"], [1, 2, 3]], the leader may also be listed by
-                // its id in another group. Remove the node from the other groups.
+                // In a partition such as [["leader"], [1, 2, 3]], the leader may also appear under
+                // its id in another group. A node can be on only one side, so remove it from the
+                // other groups.
                 for (auto& other : action.groups) {
                     if (action.kind == ActionKind::partition && &other != &group) {
                         std::erase(other, node);
@@ -137,8 +138,9 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
                 }
             }
         }
-        // Remove the symbolic nodes that matched no real node. An action on a message keeps them as
-        // `no_node`, because such an action treats an empty group as "any node".
+        // A symbolic node such as "the leader" has become `no_node` if no such node exists. Remove
+        // these entries, unless the action selects a message. In that case an empty group would
+        // mean "any node", so the action could select the wrong message.
         if (!action.has_message()) {
             std::erase(group, no_node);
         }
@@ -270,9 +272,9 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
         update_connectivity();
     }
-    // Tell the monitor about the fault. `restart` and `resume` are excluded, because those
-    // functions call the monitor themselves. They can change the leader immediately, and the
-    // monitor must learn of the fault before that change.
+    // Tell the monitor about the fault. Skip this for `restart` and `resume`, which have already
+    // told the monitor. Those two actions must do so earlier, because they can change the leader
+    // immediately, and the monitor has to learn of a fault before the resulting leader change.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
         action.kind != ActionKind::resume) {
         monitor_.on_fault(now_);
@@ -367,8 +369,8 @@ bool Simulation::command(NodeId node, const Action& action) {
         when_free.target = Target::node;
         when_free.node = node;
         schedule(turn, std::make_shared<const Action>(std::move(when_free)));
-        // The command is counted again when it finally runs, so undo the count that `execute` has
-        // just made.
+        // `execute` has just counted this command, and will count it again when the postponed
+        // command runs. Undo the first count.
         --counts_.asked[static_cast<std::size_t>(ActionKind::command)];
         return false;
     }

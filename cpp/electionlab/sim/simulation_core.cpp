@@ -364,8 +364,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             if (action.drift_ppb) {
                 repair.drift_ppb = configured_drift(node);
             }
-            // Set the clock to the offset that it would have had at the time of the repair without
-            // the fault.
+            // The repair restores the clock to its configured behaviour. Compute the offset that
+            // the configured clock has at the time of the repair, including the drift up to then.
             if (action.clock_offset) {
                 const std::int64_t then = (now_ + after).ns;
                 repair.clock_offset =
@@ -401,8 +401,9 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     if (action.kind != ActionKind::set_link) {
         return;
     }
-    // The repair above resets the links to the default settings. Links that were configured with
-    // settings of their own need another repair, which restores those settings.
+    // The repair above resets the affected links to the network's default settings. That is wrong
+    // for links that the configuration gives settings of their own, so schedule a second repair
+    // that restores those settings.
     const auto between = [&](NodeId from, NodeId to) {
         const auto in = [](const std::vector<NodeId>& group, NodeId id) {
             return std::find(group.begin(), group.end(), id) != group.end();
@@ -421,8 +422,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     }
 }
 
-// Records that an action was skipped. The skipped action still gets a trace row, because every step
-// must have one.
+// Records that an action was skipped. Skipping counts as a step of the run, and every step needs a
+// trace row, so the skipped action gets one too.
 void SimulationCore::skip_action(ActionKind kind, NodeId node, NoteFormat<> why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
@@ -442,9 +443,9 @@ RandomStream SimulationCore::plan_stream(int number) const {
 }
 
 // Returns the next action of a fault plan, which repeats a fault at random times. If the action is
-// a cut or a partition and names no nodes, two different nodes are drawn at random. A cut uses them
-// as the two ends of the link. A partition puts them on opposite sides, and puts every other member
-// on a random side.
+// a cut or a partition that names no nodes, this function draws two different members at random.
+// For a cut, these two are the ends of the link. For a partition, they go on opposite sides, and
+// each remaining member joins a random side.
 Action SimulationCore::draw_plan_action(Plan& plan, int number) {
     Action action = *plan.plan.action;
     const auto stream = plan_stream(number);
@@ -614,8 +615,8 @@ std::int64_t SimulationCore::configured_drift(NodeId node) const {
                                  c.clock_drift_ppb, c.clock_drift_max_ppb);
 }
 
-// Draws a timeout, measured on the node's own clock. It handles every `TimeoutPolicy` except
-// `redrawn`.
+// Draws a timeout, measured on the node's own clock. This function handles every `TimeoutPolicy`
+// except the common policy `redrawn`, which `Simulation::arm` handles itself.
 Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                         Instant clock) const {
     switch (spec.policy) {
@@ -623,8 +624,9 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
-            // These policies count the ticks of a periodic clock. Arming the timer does not restart
-            // that clock, so the first tick comes after less than a full period.
+            // These policies measure the timeout in ticks of a periodic clock. That clock keeps
+            // running when the timer is armed, so the first tick can come after less than a full
+            // period.
             const std::int64_t tick = spec.tick.ns;
             const auto phase =
                 uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);

@@ -44,9 +44,9 @@ class RunState {
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        // For a scheduled restart or resume, this is the number of the crash or pause that it ends.
-        // Each node's crashes and pauses are numbered from 1. The action is skipped if a newer
-        // crash or pause has happened by then.
+        // For a scheduled restart or resume, this says which of the node's crashes or pauses the
+        // action ends (1 for the first, and so on). If the node has crashed or been paused again in
+        // the meantime, the action is skipped.
         std::uint32_t episode = 0;
 
         /// Whether the action is a client's command that was postponed because `node` was busy.
@@ -95,9 +95,9 @@ class Counters {
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
     // A running total of the messages that nodes sent and received while they were leader. When a
-    // node becomes leader, its message count so far is subtracted. When it stops leading, its new
-    // count is added. The total is therefore incomplete while a node leads, and `leader_traffic`
-    // completes it.
+    // node becomes leader, the node's message count is subtracted from the total. When the node
+    // stops leading, its message count is added again. The total is therefore wrong while a node
+    // leads, so read it through `leader_traffic`, which adds the current leaders' counts.
     std::int64_t led_traffic_ = 0;
     std::int64_t drops_[drop_reasons] = {};
 };
@@ -175,9 +175,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
-    /// Returns the most recent event. The event loop's fast path does not fill in all its fields.
-    /// The fields are therefore complete only after `step` or `apply`, or inside a stop condition
-    /// of `run`.
+    /// Returns the most recent event. All its fields are valid only after `step` or `apply`, or
+    /// inside a stop condition of `run`. At other times some fields may be stale, because the event
+    /// loop's fast path does not fill them in.
     [[nodiscard]] const Event& last_event() const { return last_; }
     /// Brings the monitor's measured durations, such as the time without a leader, up to the
     /// current time.
@@ -228,10 +228,11 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     SimulationCore& operator=(const SimulationCore&);
     ~SimulationCore();
 
-    /// Copies the `RunState` of `other`. If this simulation has changed its `Environment`, that is
-    /// copied too. `other` must have the same configuration, and its `Environment` must be
-    /// unchanged since time 0. The `Counters` are not copied, because the trials of a sweep do not
-    /// report them.
+    /// Continues from the point that `other` has reached, by copying its `RunState`. `other` must
+    /// have the same configuration, and its `Environment` (links and node settings) must be
+    /// unchanged since time 0. The `Environment` is therefore copied only if this simulation has
+    /// changed its own. The `Counters` are not copied, because the trials of a sweep do not report
+    /// them.
     void copy_run_from(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
@@ -287,9 +288,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
                   int plan = -1, std::uint32_t episode = 0);
-    // Schedules the action that undoes a fault, such as the restart after a crash. `episode` is the
-    // number of the node's crash or pause. It keeps the repair from ending a later crash or pause
-    // of the same node.
+    // Schedules the action that undoes a fault, such as the restart after a crash. `episode` says
+    // which of the node's crashes or pauses is meant, so that the scheduled action does not end a
+    // later crash or pause by mistake.
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
@@ -326,8 +327,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     }
     [[nodiscard]] Instant after_local(NodeId node, Duration local) const;
     [[nodiscard]] std::int64_t configured_drift(NodeId node) const;
-    // Draws a timeout using the random number `word`. It handles every `TimeoutPolicy` except
-    // `redrawn`. `clock` is the current reading of the node's clock.
+    // Draws a timeout using the random number `word`. `clock` is the current reading of the node's
+    // clock. This function handles every `TimeoutPolicy` except the common policy `redrawn`, which
+    // `Simulation::arm` handles itself.
     [[nodiscard]] Duration draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                           Instant clock) const;
 

@@ -37,8 +37,9 @@ double max_ms(const Value& option) {
 
 }  // namespace
 
-// Like `why_no_quorum`, but for protocols with membership changes. Nodes may disagree about the
-// membership, so each possible candidate is tested against its own set of voters.
+// Explains why too few voters are up to elect a leader, in a protocol with membership changes.
+// Returns an empty string if enough voters are up. Nodes may disagree about the membership, so each
+// possible candidate is tested against the set of voters that it knows.
 std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
     const auto can_vote = [&](NodeId node) {
         return node <= members_ && is_up(views[node - 1]) &&
@@ -62,8 +63,8 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
 
 std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
-        // With the cluster-wide protocol options, no node can be elected. But a node that overrides
-        // those options may still be able to win.
+        // The protocol says that no node can be elected under the cluster-wide options. But some
+        // nodes may override those options, so ask again with each such node's options.
         for (const auto& [node, own] : own_options_) {
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
                 return "";
@@ -214,9 +215,9 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    // This protocol does not elect by majority, so even one missing node or cut link might block
-    // the election. `why_no_leader` cannot be sure of that, so such faults are reported here as
-    // likely causes.
+    // A protocol that does not elect by majority might be blocked by a single missing node or cut
+    // link. Whether it is blocked depends on the protocol, so report such a fault only as a likely
+    // cause.
     if (!description_->about.majority) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +

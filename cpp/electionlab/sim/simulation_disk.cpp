@@ -7,8 +7,9 @@
 namespace electionlab {
 
 // Starts the disk write that the handler requested, if any. Returns the time at which the handler's
-// messages may be sent. It also updates the "published" copy of the node's disk. That copy is the
-// disk state as other nodes may know it from the node's messages.
+// messages may be sent. It also updates the "published" copy of the node's disk, which the
+// invariants are checked against. That copy holds the disk state that the node's messages have
+// revealed to other nodes.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
     if (has_.invariants) {
@@ -33,7 +34,8 @@ Instant Simulation::write(NodeId node) {
     Slot& slot = slots_[node - 1];
     const Distribution& delay = node_config(node).write_delay;
     if (!writes_.empty()) {
-        // Apply the finished writes first, so that an older write cannot overwrite this one later.
+        // Apply the finished writes first. If an older write were applied after this new one, it
+        // would overwrite the newer data.
         settle_writes(now_);
     }
     if (delay.is_zero() && slot.disk_ready <= now_) {
@@ -41,8 +43,8 @@ Instant Simulation::write(NodeId node) {
         row(RowKind::write, node);
         return now_;
     }
-    // Writes are batched (group commit). If the node already has a write that is queued behind the
-    // write in progress, the new write joins the queued one, and both finish together.
+    // Writes are batched (group commit). A node has at most one batch in progress and one batch
+    // waiting. If a batch is already waiting, the new write joins that batch and finishes with it.
     bool joins = false;
     for (std::size_t i = 0; i < writes_.size() && !joins; ++i) {
         joins = writes_[i].node == node && writes_[i].done < slot.disk_ready;

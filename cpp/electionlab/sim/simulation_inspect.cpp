@@ -142,8 +142,8 @@ std::int64_t Simulation::leader_traffic() const {
     return sum;
 }
 
-// The hash covers the order of the pending events but not their sequence numbers, because only the
-// order affects the run.
+// Pending events have sequence numbers that break ties in time. The hash covers the resulting order
+// of the events but not the numbers themselves, because only the order affects the run.
 std::uint64_t Simulation::fingerprint() const {
     std::uint64_t hash = golden_gamma;
     const auto word = [&](auto value) { hash_word(hash, static_cast<std::uint64_t>(value)); };
@@ -158,9 +158,9 @@ std::uint64_t Simulation::fingerprint() const {
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
         } else if (p.tags.kind == PendingKind::timer) {
-            // A queued timeout's sequence number matters only because it shows whether the timer
-            // was reset or cancelled after it expired. Hash that flag (`stale`) instead of the
-            // number.
+            // A queued timeout stores its timer's sequence number, only to detect whether the timer
+            // was reset or cancelled after it expired. Hash the result of that test (`stale`),
+            // because the number itself does not affect the run.
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);

@@ -83,9 +83,9 @@ Instant& Simulation::last_arrival(NodeId from, NodeId to) {
     return last_arrival_.at(from, to);
 }
 
-// Returns the latest arrival time of the messages that have already left on the link from `from` to
-// `to`. Messages that still wait for a disk write are ignored. On a FIFO link, a message that
-// leaves now must not arrive before the returned time, but it may overtake the waiting messages.
+// Returns the earliest time at which a message that leaves now may arrive on the FIFO link from
+// `from` to `to`. That is the latest arrival time of the messages that have already left. Messages
+// that still wait for a disk write have not left, so the new message may overtake them.
 Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
     Instant last;
     queue_.for_each([&](const QueueKey& key) {
@@ -276,8 +276,8 @@ bool Simulation::act_on_message(const Action& action) {
         queue_.push(QueueKey::make(due + action.duration, next_order(), slot));
         return action.duration.ns > 0;
     }
-    // Dropping or delivering the message increments the step counter. The action has already
-    // incremented it, so decrement it here to count only one step.
+    // The action and the resulting drop or delivery should count as one step, but each of them
+    // increments the step counter. Decrement the counter once to compensate.
     queue_.remove(slot);
     --step_;
     if (action.kind == ActionKind::drop) {
@@ -288,10 +288,10 @@ bool Simulation::act_on_message(const Action& action) {
     return true;
 }
 
-// A message that waits for a disk write may leave while its link is cut. This function marks such
-// messages. It is called before links are restored, so that the marked messages are still lost. A
-// waiting message counts as leaving before any other event of the instant in which its write
-// finishes.
+// Marks the messages that left their sender while their link was cut, so that they are lost even if
+// the link is restored before they arrive. Call this function before restoring links. Only messages
+// that waited for a disk write need the mark, because all others are dropped as they are sent. If
+// the write finishes at the current instant, the message counts as having left.
 void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;

@@ -17,7 +17,7 @@ void Simulation::forget_memory(NodeId node) {
     protocol_->memory_type().create(memory);
 }
 
-// If the leader's cluster membership has changed, this function tells the monitor. The monitor
+// Tells the monitor if the cluster membership, as the leader sees it, has changed. The monitor
 // needs the membership to decide whether a majority, or every member, follows the leader.
 void Simulation::follow_configuration() {
     const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
@@ -48,8 +48,8 @@ bool Simulation::start(NodeId node, Duration after) {
     if (step_ == 0 || after.ns > 0) {
         queue_.push(QueueKey::make(now_ + after, next_order(), place));
     } else {
-        // Starting the node increments the step counter. The action has already incremented it, so
-        // decrement it here to count only one step.
+        // The action and the node's start should count as one step, but each of them increments the
+        // step counter. Decrement the counter once to compensate.
         --step_;
         handle_slow_path(place);
     }
@@ -109,8 +109,9 @@ bool Simulation::set_timer(NodeId node, const Action& action) {
     return true;
 }
 
-// Overwrites fields of a node's state. The new disk state is treated as if it were already durable
-// and known to other nodes. The overwrite itself therefore cannot violate an invariant.
+// Overwrites fields of a node's state. The invariants compare the disk state with an earlier copy
+// of it. This function overwrites that copy and the durable state too, so the overwrite itself does
+// not count as a violation.
 bool Simulation::set_state(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
     if (!slot.up) {
@@ -155,8 +156,9 @@ bool Simulation::set_options(NodeId node, const Action& action) {
     return std::exchange(own_options_[node], changed).given != changed.given;
 }
 
-// Assigns the random streams of all timers of a node that has a `timeout_seed`. Because this is
-// done in advance, `arm` need not check for a `timeout_seed` each time it sets a timer.
+// Sets up the random streams of all timers of a node that has a `timeout_seed`. `arm` creates a
+// timer's stream only if the timer has none yet, so `arm` never needs to check for a
+// `timeout_seed`.
 void Simulation::seed_timeouts(NodeId node) {
     for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
         const auto place = layout_.place(slot);
@@ -204,7 +206,8 @@ bool Simulation::crash(NodeId node) {
     }
     ++slot.incarnation;
     slot.paused = false;
-    // If `slot.plain` is set, the node's inbox is known to be empty and need not be cleared.
+    // A node with `slot.plain` set always has an empty inbox, so only other nodes need their inbox
+    // cleared.
     if (!slot.plain) {
         clear_inbox(node);
     }
@@ -215,9 +218,9 @@ bool Simulation::crash(NodeId node) {
             queue_.remove(start);
             free_slot(start);
         }
-        // A cluster with an initial leader is assumed to have been running before time 0. Run the
-        // node's start handler, so that its disk holds the state that it would have had before the
-        // crash.
+        // A cluster with an initial leader is assumed to have been running before time 0, so this
+        // node's disk should already hold state from that time. Run the node's start handler to
+        // create that state.
         if (config_->initial_leader != no_node) {
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
@@ -234,8 +237,8 @@ bool Simulation::crash(NodeId node) {
     }
     copy_disk(cell_of(slot), stable_of(slot));
     forget_memory(node);
-    // Outgoing messages may be waiting for an unfinished disk write. Move them to `held_messages_`,
-    // so that they are dropped below.
+    // Messages that wait for an unfinished disk write have not left the node, so the crash must
+    // discard them. Move them to `held_messages_`, from where they are dropped below.
     if (slot.disk_ready > now_) {
         hold_unsent(node);
     }

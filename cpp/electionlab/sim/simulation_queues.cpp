@@ -138,8 +138,8 @@ void Simulation::record_wait(std::uint32_t slot, WaitReason why) {
     }
 }
 
-// Marks a leader as paused if it will be blocked for at least `stall_threshold`. The node counts as
-// a leader again when it handles its next event.
+// Reports a leader as paused if a disk write or a slow message will block it for at least
+// `stall_threshold`. The node counts as a leader again when it handles its next event.
 void Simulation::check_stall(NodeId node) {
     View view = views_[node - 1];
     if (view.leads() && slots_[node - 1].busy_until - now_ >= stall_threshold) {

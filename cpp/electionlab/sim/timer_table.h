@@ -2,9 +2,9 @@
 // timer only overwrites that entry.
 //
 // The earliest deadline is found with a tree. Each tree node, called a block, has 64 children and
-// caches the earliest timer below it. A block is scanned again only after that timer has changed.
-// For small clusters this is faster than a heap, because a heartbeat rarely re-arms the earliest
-// timer.
+// caches which timer below it expires first. A block is scanned again only after the cached timer
+// has changed. For small clusters this is faster than a heap, because most heartbeats re-arm a
+// timer that is not the earliest, and so cause no scan.
 #pragma once
 
 #include <algorithm>
@@ -106,8 +106,8 @@ class TimerTable {
         return earliest_;
     }
     /// Returns whether every timer is due after the event with the time `at` and the sequence
-    /// number `order`. A cached lower bound on the deadlines often decides this. Only otherwise
-    /// does the function search for the earliest timer.
+    /// number `order`. The event is first compared with a cached lower bound on the deadlines. The
+    /// function searches for the earliest timer only if that comparison is inconclusive.
     [[nodiscard]] EL_HOT bool none_before(std::int64_t at, std::uint64_t order) {
         if (before({at, order}, first_)) {
             return true;
@@ -124,9 +124,10 @@ class TimerTable {
         return a.at < b.at || (a.at == b.at && a.order < b.order);
     }
 
-    // Updates the tree after the timer at index `slot` has changed. Each tree node (block) above
-    // that timer caches its earliest timer. If the changed timer was the cached one, the block is
-    // marked to be scanned again.
+    // Updates the search tree after the timer at index `slot` has changed. Each tree node (block)
+    // caches which timer below it expires first. If a block had cached the changed timer, its cache
+    // is invalidated. If the changed timer now expires before the cached timer, it takes that
+    // timer's place.
     EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
@@ -167,8 +168,8 @@ class TimerTable {
     }
 
     // Returns the index of the earliest timer in [begin, end), and sets `others_` to the second
-    // earliest deadline. The entry at `end` serves as a sentinel, so that most iterations need no
-    // bounds check.
+    // earliest deadline. The entry at `end` is temporarily given the deadline -1 as a sentinel, so
+    // that the loop can skip late timers without a bounds check.
     std::size_t scan(std::size_t begin, std::size_t end) {
         Slot* const slots = slots_.data();
         const std::int64_t behind = std::exchange(slots[end].at, std::int64_t{-1});

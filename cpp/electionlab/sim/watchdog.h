@@ -1,8 +1,8 @@
 // Lets a caller stop the engine in the middle of an event.
 //
 // A run can normally be stopped only between events. That is not enough when replaying an untrusted
-// file, because a single action can touch millions of links. A loop must therefore call
-// `Watchdog::poll` if such a file can make it long.
+// file, because a single action can touch millions of links. Every loop whose length such a file
+// controls must therefore call `Watchdog::poll`.
 #pragma once
 
 #include <functional>

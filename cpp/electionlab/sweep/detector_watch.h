@@ -1,9 +1,10 @@
 // Simulated runs (trials) that measure a failure detector. They measure how often the detector
 // suspects a live node, and how fast it detects a crash.
 //
-// The trials work with any protocol, because they only read which leader each node follows. The
-// node `watcher` counts as trusting the node `watched` while it follows `watched` as its leader.
-// The trials therefore measure the detector's effect on the election, not its internal state.
+// The trials work with any protocol, because they only read which leader each node follows. One
+// node (the watcher) counts as suspecting another node (the watched node) whenever it does not
+// follow that node as its leader. The trials therefore measure the detector's effect on the
+// election, not its internal state.
 //
 // Source of the measures: W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure
 // Detectors", IEEE Transactions on Computers 51(5), 2002, section 2.
@@ -31,7 +32,8 @@ struct DetectorWatch {
     Duration warm_up = seconds(5);
     /// The length of the observation period, during which false suspicions are counted.
     Duration observe = seconds(60);
-    /// The time from the end of the observation to the crash is drawn uniformly from this range.
+    /// How long after the observation period the watched node crashes. Each trial draws this delay
+    /// uniformly from the range.
     DurationRange crash_after{Duration{0}, ms(100)};
     Duration horizon = seconds(10);  ///< how long the trial continues after the crash
 };
@@ -42,9 +44,9 @@ struct DetectorTable {
     std::vector<std::int64_t> mistakes;
     /// The total time for which the watcher suspected the watched node while that node was alive.
     std::vector<double> suspected_ms;
-    /// The time from the crash until the watcher suspected the crashed node for good. It is 0 if
-    /// the watcher already suspected the node at the crash. It is NaN if the watcher still trusts
-    /// the node when the trial ends.
+    /// The time from the crash until the watcher began to suspect the crashed node permanently. It
+    /// is 0 if that suspicion began before the crash. It is NaN if the watcher still trusts the
+    /// node when the trial ends.
     std::vector<double> detection_ms;
 };
 

@@ -15,9 +15,10 @@ constexpr double none = std::numeric_limits<double>::quiet_NaN();
 // The number of events that a trial runs before it checks again whether it was cancelled.
 constexpr std::int64_t slice = 4096;
 
-// Returns the latest time at which a trial can apply its first action, such as a crash. Before that
-// action, the trial runs undisturbed. A trial without actions may end at any event, so in that case
-// the function returns a time before 0.
+// Returns the latest time at which a trial can apply its first action, such as a crash. The events
+// that all trials share (`SharedPrefix`) are simulated in advance up to this time. If there are no
+// actions, a trial may end at any event. The function then returns a time before 0, so that nothing
+// is simulated in advance.
 Instant latest_first_action(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
     for (const Experiment::TimedAction& moment : experiment.moments) {
@@ -84,8 +85,9 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
             return false;
         }
         if (simulation_.protocol().has().side_effects) {
-            // Only protocols written in Python declare side effects. Check these protocols for a
-            // livelock, in which events keep running but time never advances.
+            // Check for a livelock, in which events keep running but time never advances. The check
+            // applies only to protocols written in Python, which are the only ones that declare
+            // side effects.
             livelock.count(simulation_.now(), slice);
         }
     }
@@ -159,8 +161,9 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
     // Returns when a stage of the failover (such as "elected") was first reached, in ms since the
-    // start of the measurement. All failovers are searched, because a new leader may fail before
-    // all nodes follow it. The remaining stages then belong to a later failover.
+    // start of the measurement. A new leader may fail before all nodes follow it, and then only a
+    // later failover reaches the remaining stages. The search therefore covers all failovers of the
+    // measurement.
     const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {

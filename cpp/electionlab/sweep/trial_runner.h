@@ -25,8 +25,8 @@ class TrialRunner {
                      const std::atomic<bool>& cancelled, std::atomic<std::int64_t>& finished);
 
  private:
-    /// The time and the counters at the start of the measurement. A trial's results are the
-    /// differences from these values.
+    /// The time and the counters at the start of the measurement. They are subtracted from the
+    /// values at the end of the trial to get the trial's results.
     struct Baseline {
         Instant from;
         Measures measures;
