@@ -224,8 +224,8 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& 
 }
 
 // Returns whether the node refuses to follow `from` because it already follows another leader. A
-// node refuses only if the option `minimum_nodes` is above 1. Leaders then need a quorum, and a
-// follower must not count towards two quorums at once.
+// node refuses only if the option `minimum_nodes` is above 1. In that case a leader needs a quorum
+// of followers, so one node must not count as a follower of two leaders at once.
 bool Bully::keeps_current_leader(const State& s, const Context& ctx, NodeId from) {
     const NodeId leader = s.memory.leader;
     return ctx.options.minimum_nodes > 1 && s.memory.phase == Phase::idle && leader != no_node &&

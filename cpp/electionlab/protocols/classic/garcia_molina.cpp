@@ -185,9 +185,13 @@ void GarciaMolina::start_loop(State& s, const Context& ctx, Loop loop, Effects& 
     call_next(s, ctx, effects);
 }
 
-// Sends a remote call to the next node of the current loop. The `ask` loop calls the higher nodes
-// in ascending order. The `halt` loop calls the lower nodes in descending order. The `announce` and
-// `ready` loops call the nodes that answered Halt (`up`). The `check` loop calls all other nodes.
+// Sends a remote call to the next node. A node calls its peers one at a time, in one of these
+// loops:
+//  - `probe` calls only the coordinator.
+//  - `ask` calls the nodes with higher ids, in ascending order.
+//  - `halt` calls the nodes with lower ids, in descending order.
+//  - `announce` and `ready` call the nodes that answered Halt (`up`).
+//  - `check` calls all other nodes.
 void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
     NodeId& to = s.memory.callee;
     switch (s.memory.loop) {
@@ -254,9 +258,9 @@ void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effe
             stop_loop(s, effects);
             return set_idle_timer(s, ctx, effects);
         case Loop::probe:
-            // A coordinator with a lower id cannot have won an election against this node, so it
-            // must have been configured as the initial leader. This node starts an election to take
-            // over.
+            // The coordinator has answered, so it is alive. If its id is lower than this node's, it
+            // cannot have won an election, and leads only because it was configured as the initial
+            // leader. This node then starts an election to take over.
             if (s.memory.coordinator < ctx.self) {
                 effects.note(
                     "[challenges_coordinator] is higher than coordinator {coordinator:node}, which "
@@ -345,8 +349,9 @@ void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& e
     }
 }
 
-// Returns whether the members agree with each other. Only members whose status is `status` or a
-// later one are compared. The function `same` decides whether two members agree.
+// Returns whether all members that have reached `status` agree with each other. The statuses are
+// reached in the order down, election, reorganization, normal. The function `same` decides whether
+// two members agree.
 template <class Same>
 static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status status,
                   const Same& same) {

@@ -237,8 +237,9 @@ void Invitation::check(State& s, const Context& ctx, Effects& effects) {
 }
 
 // Decides what a coordinator does after it has searched for other coordinators. If it found only
-// coordinators with lower ids, it merges their groups with its own immediately. If it found a
-// higher one, it first waits for an invitation. The wait grows with the difference between the ids.
+// coordinators with lower ids, it merges their groups with its own immediately. If it found one
+// with a higher id, it waits, so that the higher coordinator can start the merge and invite it. The
+// wait grows with the difference between the two ids.
 void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.found.empty()) {
         stop_step(s, effects);
@@ -289,9 +290,10 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
 // coordinator for too long. The member normally asks the coordinator whether it is still in the
 // group.
 //
-// A node that is still waiting for Ready forms a new group instead. It may have accepted the
-// invitation too late, and then Ready never comes, although the coordinator may still count the
-// node as a member.
+// A node that has accepted an invitation but is still waiting for the coordinator's Ready message
+// does not ask, and forms a new group instead. The reason is that its acceptance may have arrived
+// too late. Ready would then never come, although the coordinator might still answer that the node
+// is a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
         effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",
@@ -395,7 +397,7 @@ std::vector<Property<Invitation>> Invitation::properties() {
                          const Memory& other = nodes.state(b).memory;
                          if (b != a && other.status == Status::normal && one.group == other.group) {
                              // Equality is transitive, so it is enough to compare each node with
-                             // one other member of its group, the first.
+                             // the first other member of its group.
                              return one.task == other.task;
                          }
                      }

@@ -165,9 +165,10 @@ void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_wait(ctx.members)));
 }
 
-// Chooses and announces the leader after the list of live nodes has circled the ring. The highest
-// node on the list wins. The list normally returns to the node that started the election. If it
-// returns to another node, the initiator must have died, so the initiator cannot win.
+// Chooses and announces the leader after the list of live nodes has circled the ring. The node with
+// the highest id on the list wins. The list normally stops at the node that started the election
+// (the initiator). If the list stops at another node, the initiator was skipped because it has
+// died, so the initiator is excluded.
 void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects& effects) {
     NodeId leader = ctx.self;
     for (const NodeId node : visited) {

@@ -135,8 +135,8 @@ struct Ring {
         /// successor that has not been skipped.
         NodeId target = no_node;
         /// The sequence number of the next message. Numbers restart at 1 after a crash, so the node
-        /// may mistake an old Ack for the Ack of a new message. If that new message was lost, the
-        /// node does not resend it. The election then times out, and a new one starts.
+        /// may mistake an old Ack for the Ack of a new message, and fail to resend that message if
+        /// it was lost. This only delays the election, which then times out and starts again.
         std::int64_t next_number = 1;
         std::vector<Unacknowledged> outbox;
         EL_FIELDS(Memory, leader, electing, target, next_number, outbox)

@@ -19,8 +19,8 @@ std::int64_t count(const List& list) {
     return static_cast<std::int64_t>(list.size());
 }
 
-// Brings `disk.entries` in line with `disk.accepted` after the node has accepted a proposal in the
-// log position `slot`.
+// Updates `disk.entries` after the node has accepted a proposal at the log position `slot`.
+// `disk.entries` is a copy of `disk.accepted` without the ballots, which the log invariants read.
 void update_entries(MultiPaxos::Disk& disk, std::int64_t slot) {
     const auto entry = [&](std::int64_t index) {
         const auto& [ballot, value] = disk.accepted[slot_index(index)];
@@ -369,9 +369,9 @@ bool is_chosen(const AllNodes<MultiPaxos>& nodes, const Vote& vote) {
     return has_quorum(acceptors, nodes.members());
 }
 
-/// Returns whether two different values have ever been accepted in this log slot. That is rare, and
-/// only then must the caller search the acceptors' histories. The search is slow, because the
-/// histories grow with every election.
+/// Returns whether two different values have ever been accepted in this log slot. Callers use this
+/// cheap test to avoid a slow search of all proposals that the acceptors have ever accepted. That
+/// search is needed only if the result is true, which is rare.
 bool disputed(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     const MultiPaxos::Value* seen = nullptr;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -426,9 +426,8 @@ bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
         const auto& entries = nodes.state(node).disk.entries;
         longest = entries.size() > longest->size() ? &entries : longest;
     }
-    // Only two kinds of slot can have had two different values, so only these are checked. The
-    // first kind are slots in which some node has replaced its value. The second kind are slots
-    // after the common prefix of all logs.
+    // Check only the log slots that can have had two different values. These are the slots in which
+    // some node has replaced its value, and the slots after the common prefix of all logs.
     std::vector<std::int64_t> replaced;
     std::int64_t agreed = INT64_MAX, last = 0;
     for (NodeId node = 1; node <= nodes.members(); ++node) {

@@ -26,9 +26,10 @@ void PaxosOptions::validate(NodeId nodes) const {
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
     }
-    // Validate each of the two quorum options separately. Setting `unsafe` skips the check that any
-    // two quorums intersect, because Paxos does not need that within one phase. Paxos only needs
-    // every prepare quorum to intersect every accept quorum, which is checked below.
+    // Validate `prepare_quorum` and `accept_quorum` separately. `Quorum::validate` normally
+    // requires any two quorums to intersect, but Paxos does not need that within one phase, so
+    // `unsafe` is set to skip that test. Paxos only needs every prepare quorum to intersect every
+    // accept quorum, which is checked below.
     for (const auto& [quorum, name] : {std::pair{&prepare_quorum, "prepare_quorum"},
                                        std::pair{&accept_quorum, "accept_quorum"}}) {
         Quorum alone = *quorum;
@@ -307,9 +308,10 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
 
 // --- view, invariants and properties -------------------------------------------------------------
 
-// Returns the node's role, leader and epoch. By default, the values are node ids, and the chosen
-// value names the leader. A node that has learned the chosen value makes no more promises, so its
-// epoch no longer changes.
+// Returns the node's role, leader and epoch. By default, each node proposes its own id, so the
+// chosen value is the id of the leader. The epoch is the highest ballot that the node has promised
+// or knows to be chosen. It stops changing once the node has learned the chosen value, because the
+// node then makes no more promises.
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {
@@ -353,10 +355,11 @@ bool contains(const std::vector<Paxos::Proposal>& history, const Paxos::Proposal
     return std::find(history.begin(), history.end(), proposal) != history.end();
 }
 
-/// Returns whether a quorum has ever accepted this proposal, according to the acceptors' histories.
-/// If `count_unknown` is true, a node also counts as an acceptor when its history cannot tell. That
-/// happens in two cases. The history has a limited length, so it may have dropped the proposal. Or
-/// the node has not started yet, so it has not recorded the initial leader's proposal.
+/// Returns whether a quorum has ever accepted this proposal. Each node keeps a history of the
+/// proposals that it has accepted, but the history can be incomplete in two cases:
+///  - The history has a limited length, so it may have dropped the proposal.
+///  - The node has not started yet, so it has not recorded the initial leader's proposal.
+/// If `count_unknown` is true, the node is assumed to have accepted the proposal in both cases.
 bool is_chosen(const PaxosNodes& nodes, const Paxos::Proposal& proposal, bool count_unknown) {
     Paxos::Nodes acceptors;
     for (NodeId node = 1; node <= nodes.members(); ++node) {

@@ -47,8 +47,9 @@ void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
     enter_normal_status(s, ctx, effects);
 }
 
-// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). The nonce distinguishes
-// responses to this recovery from responses to an earlier one.
+// Recovery, step 1 ("Viewstamped Replication Revisited", section 4.3). A restarted node has lost
+// its state, so it asks the other nodes for the current state. The request carries a new nonce, so
+// that the node can recognise and ignore responses to an earlier recovery.
 void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::recovering;
     ++s.disk.nonce;

@@ -194,8 +194,9 @@ struct Viewstamped {
         return static_cast<NodeId>((view - 1) % members) + 1;
     }
     /// Returns how many responses a recovering node needs, which is f+1 in a cluster of 2f+1 nodes.
-    /// The node may have been part of any quorum before it lost its memory. With this many
-    /// responses, at least one comes from another member of that quorum.
+    /// Before the node lost its memory, it may have been part of a quorum that made a decision.
+    /// With this many responses, at least one comes from another member of that quorum, so the node
+    /// learns of the decision.
     static constexpr std::size_t answers_needed(NodeId members) {
         return members - quorum_size(members) + 1;
     }

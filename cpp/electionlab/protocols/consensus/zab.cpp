@@ -10,8 +10,8 @@ namespace electionlab {
 namespace {
 
 // Returns an iterator to the entry of `node` in a list that is sorted by node id, or to the place
-// where that entry belongs. If the list has an entry for every node, a direct lookup replaces the
-// binary search.
+// where that entry belongs. If the list has an entry for every node, the entry is at index `node -
+// 1`, so that index is tried before the binary search.
 template <class Entries>
 auto place_of(Entries& entries, NodeId node) {
     if (node <= entries.size() && entries[node - 1].node == node) {
@@ -297,16 +297,18 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
             s.memory.round, from);
         effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
     }
-    // Decide whether this vote restarts the timer for resending this node's own vote. The timer
-    // restarts only if the vote is new and this node has not resent its own vote yet, or if the
-    // node was about to finalise the election. Without this limit, nodes that missed this node's
-    // vote could keep sending a worse vote, and this node would never resend its better vote.
+    // A node resends its own vote when a timer expires, and receiving a vote can restart that
+    // timer. If every received vote did so, nodes that missed this node's vote could keep sending a
+    // worse one, and this node would never resend its better vote. So the timer restarts in only
+    // two cases:
+    //  - The node was about to finalise the election.
+    //  - The received vote is new, and the node has not resent its own vote yet.
     const Ballot* const known = s.memory.votes.find(from);
     const bool news = known == nullptr || !same(*known, {from, m.vote, m.round, m.state});
     const bool postpones = s.memory.finalizing || (news && s.memory.repeated == 0);
     if (s.memory.finalizing) {
-        // The received vote is no better than this node's, so the node drops it and restarts its
-        // wait for a better vote.
+        // This node already has a quorum, and is only waiting in case a better vote arrives. If the
+        // received vote is not better, the node drops it and restarts the wait.
         if (!better(m.vote, s.memory.proposal)) {
             effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
             return;
@@ -389,10 +391,10 @@ void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notificat
     }
 }
 
-// Returns whether this node may accept the leader that the vote in `m` names. If that leader is
-// another node, it must have reported the state LEADING itself. Otherwise a crashed leader could be
-// elected again and again. If the vote names this node, the vote must be from this node's current
-// election round.
+// Returns whether this node may accept the leader that the vote in `m` names.
+//  - If the vote names another node, that node must itself have reported the state LEADING, so that
+//    a crashed leader is not elected again and again.
+//  - If the vote names this node, the vote must be from this node's current election round.
 bool Zab::check_leader(const State& s, const Context& ctx, const Ballots& ballots,
                        const Notification& m) {
     if (m.vote.leader == ctx.self) {
@@ -430,8 +432,8 @@ void Zab::follow(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::read, ctx.options.init_time());
 }
 
-// Returns whether the sender is this node's leader. Any other sender has no connection to this
-// node, so the node answers it with Closed.
+// Returns whether the sender is this node's leader. A follower is connected only to its leader, so
+// this node answers any other sender with Closed, which stands for a refused connection.
 bool Zab::is_from_leader(const State& s, NodeId from, Effects& effects) {
     if (s.memory.peer == Peer::following && s.memory.decided.leader == from) {
         return true;
@@ -595,9 +597,9 @@ auto Zab::learner(State& s, NodeId node) -> Learner* {
     return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
 }
 
-// Returns the leader's `Learner` entry for the sender. The result is null if the sender is not
-// connected to this node, in which case the sender is answered with Closed. The result is also null
-// if `epoch` is not the current epoch.
+// Returns the state that the leader keeps about the follower `from`. Returns null if the follower
+// is not connected to this node, and then also sends it Closed. Also returns null if the follower's
+// message is from another `epoch` than the leader's.
 auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
     Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
     if (found == nullptr) {

@@ -193,9 +193,9 @@ struct Zab {
     /// A follower accepts the new epoch, and reports its current epoch and last zxid.
     struct AckEpoch {
         Epoch epoch = 0;
-        /// Whether this message counts towards the leader's quorum. The flag is false if the
-        /// follower had accepted the same epoch before, because another leader may already have
-        /// counted the follower for that epoch.
+        /// Whether this message counts towards the leader's quorum. A follower must not help two
+        /// leaders to establish the same epoch, so the flag is false if the follower had already
+        /// accepted this epoch before.
         bool counts = false;
         Epoch current_epoch = 0;
         Zxid zxid;

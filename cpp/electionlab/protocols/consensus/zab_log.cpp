@@ -63,8 +63,8 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
 }
 
 // Updates the follower's history from the leader's NEWLEADER message. If the follower is already in
-// the message's epoch, it does not truncate its history. The message may have been delayed, and the
-// follower may have acknowledged more transactions in the meantime.
+// the message's epoch, the message may be an old one, and the follower may have acknowledged more
+// transactions since it was sent. So in that case the follower does not truncate its history.
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
     if (s.disk.current_epoch != m.epoch) {
         if (m.sync == Sync::trunc) {

@@ -46,8 +46,9 @@ void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effect
 void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
                                  Effects& effects) {
     if (timer == Timer::beat) {
-        // Choose the leader again before sending the heartbeat. This matters if this node outranks
-        // the configured initial leader, because the node then takes over at its first heartbeat.
+        // Choose the leader again before sending the heartbeat. A node starts as a follower of the
+        // configured initial leader, even if the node's own id is preferred. This call lets such a
+        // node take over at its first heartbeat.
         choose_leader(s, ctx);
         effects.broadcast(Heartbeat{s.memory.beats});
         return schedule_heartbeat(s, ctx, effects);
@@ -95,7 +96,8 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
     }
     choose_leader(s, ctx);
     // `known` is the configured initial leader. This node starts as a follower of `known` even if
-    // it outranks that leader. It takes over only when it sends its first heartbeat.
+    // its own id is preferred over `known`. In that case, the node takes over when it sends its
+    // first heartbeat.
     if (known != no_node && is_better(ctx.options, ctx.self, known)) {
         s.memory.leader = known;
     }
@@ -106,10 +108,10 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
 void HeartbeatElection::schedule_heartbeat(State& s, const Context& ctx, Effects& effects) {
     const Duration interval = ctx.options.heartbeat_interval;
     NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
-    // Each heartbeat number is due at a fixed time on the clock. If the timer keeps firing early,
-    // the numbers run ahead of the clock, and the node would have to stay silent for a long time.
-    // The `fixed` and `phi` detectors ignore the numbers, so with them the node avoids the silence
-    // by recomputing the next number from its clock.
+    // Heartbeat number i is due at time i * `interval`. If the timer keeps firing early, the
+    // numbers run ahead of the clock, and the next heartbeat is due only after a long silence. The
+    // `fixed` and `phi` detectors ignore heartbeat numbers. So with these detectors, the node
+    // avoids the silence by recomputing the next number from its clock.
     const DetectorKind kind = ctx.options.detector;
     if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
         next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);

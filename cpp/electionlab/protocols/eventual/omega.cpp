@@ -92,9 +92,10 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
     }
 }
 
-// Handles an accusation, which says that this node's heartbeat was late. A node stops its
-// heartbeats and increments `phase` whenever it steps down voluntarily. That silence is not a
-// failure, so the node ignores an accusation that names an earlier phase.
+// Handles an accusation, which says that this node's heartbeat was late. A node that steps down
+// voluntarily stops its heartbeats, so its peers accuse it although it has not failed. To recognise
+// such accusations, the node increments `phase` when it steps down, and ignores any accusation that
+// names an earlier phase.
 void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
     if (m.phase != s.memory.phase) {
         effects.note(

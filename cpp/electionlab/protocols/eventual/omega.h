@@ -70,8 +70,9 @@ struct Omega {
     /// Accuses the receiver of being slow. A node sends this message when it times out waiting for
     /// the receiver's ALIVE heartbeat.
     struct Accusation {
-        /// How often the accused node has stepped down voluntarily, as far as the accuser knows.
-        /// The accused node ignores the accusation if it has stepped down again since then.
+        /// How often the accused node had stepped down voluntarily when it sent its last heartbeat
+        /// to the accuser. If the accused node has stepped down again since then, its silence was
+        /// intentional, so it ignores the accusation.
         std::int64_t phase = 0;
         EL_FIELDS(Accusation, phase)
     };

@@ -114,9 +114,9 @@ void Swim::on_message(State& s, const Context& ctx, NodeId from, const Message& 
                     apply_update(s, ctx, news, effects);
                 }
             }
-            // If this node's id is lower than the initial leader's, the node starts out marked as
-            // dead, even in its own membership list. When its first message arrives, the node
-            // announces that it is alive.
+            // In a run with an initial leader, all nodes with lower ids start out marked as dead,
+            // even in their own membership lists. Such a node announces that it is alive when it
+            // receives its first message.
             if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
                 refute(s, ctx, {ctx.self, Status::dead, s.disk.incarnation}, effects);
             }
@@ -306,9 +306,9 @@ void Swim::choose_leader(State& s, const Context& ctx) {
             s.memory.leader = node;
         }
     }
-    // If this node's id is lower than the initial leader's, the node starts out marked as dead in
-    // its own membership list. Until it has announced that it is alive, it must not choose itself,
-    // so it follows the lowest member that is not dead.
+    // In a run with an initial leader, all nodes with lower ids start out marked as dead, even in
+    // their own membership lists. Such a node must not choose itself until it has announced that it
+    // is alive, so it follows the lowest member that is not dead.
     if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
         for (NodeId node = 1; node <= ctx.members; ++node) {
             if (s.memory.members.at(node - 1).status != Status::dead) {
@@ -333,8 +333,9 @@ constexpr std::array<Invariant<Swim>, 1> Swim::invariants() {
 
 std::vector<Property<Swim>> Swim::properties() {
     // This property checks that no node knows a higher incarnation number for a peer than the peer
-    // itself has. A peer never lowers its own number (see `invariants`). After an event at a node,
-    // it is therefore enough to check that node's membership list.
+    // itself has. A peer never lowers its own number (see `invariants`), so an event can violate
+    // the property only at the node that handled the event. Therefore only that node's membership
+    // list is checked.
     return {{"incarnations_are_raised_by_their_owner_only", [](const AllNodes<Swim>& nodes) {
                  return nodes.every_member([&](NodeId node) {
                      const std::vector<Member>& known = nodes.state(node).memory.members;

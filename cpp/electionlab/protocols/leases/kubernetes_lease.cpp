@@ -21,9 +21,10 @@ bool is_leader(const K::State& s, const K::Context& ctx) {
            s.memory.observed.process == (ctx.options.stable_identity ? 0 : s.disk.process);
 }
 
-// Returns whether the last lease that this member saw was still valid when the member began its
-// current attempt to acquire or renew it. client-go compares monotonic clock readings, so a jump of
-// the wall clock does not affect the result.
+// Returns whether the lease that this member last saw is still valid. The validity is judged at the
+// time `tried_at`, when the member began its current attempt to acquire or renew the lease.
+// client-go compares monotonic clock readings, so a jump of the wall clock does not affect the
+// result.
 bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     const Duration lease = ctx.options.mutations.has(KubernetesMutation::own_lease_duration)
                                ? ctx.options.lease_duration
@@ -219,8 +220,8 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
-        // The member is already releasing the lease. Clearing `acts` marks its election loop as
-        // cancelled, so that the loop does not restart after the release.
+        // The Cancel command has arrived while the member is already releasing the lease. After a
+        // release, the election loop restarts only if `acts` is still set, so clear `acts`.
         s.memory.acts = false;
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("[cancels_elector] has done its work and cancels its elector");
@@ -397,9 +398,11 @@ void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     try_acquire_or_renew(s, ctx, effects);
 }
 
-// Stops the member's election loop. `cancelled` is true if the program asked for the stop, and the
-// member then stops acting as leader immediately. Otherwise the member has missed its renew
-// deadline, and it keeps acting until its attempt to release the lease has ended, as in client-go.
+// Stops the member's election loop. There are two reasons for a stop:
+//  - If `cancelled` is true, the program asked for it. The member stops acting as leader
+//    immediately.
+//  - Otherwise the member has missed its renew deadline. As in client-go, it keeps acting as leader
+//    until any attempt to release the lease has ended.
 void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     Memory& m = s.memory;
     m.in_loop = false;

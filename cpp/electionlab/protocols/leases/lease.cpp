@@ -116,9 +116,9 @@ void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
             "just renewed its lease",
             s.disk.holder);
         grant(s, ctx, s.disk.holder, effects);
-        // The manager recognises a stale Release by comparing it with the time of the holder's last
-        // Ask. The crash has erased that time, so the manager ignores every Release until the
-        // holder sends a new Ask.
+        // The manager ignores a Release message that is older than the holder's last lease request
+        // (Ask). The crash has erased the time of that request, so the manager ignores every
+        // Release until the holder sends a new request.
         s.memory.asked_at = Instant::never();
     }
 }
@@ -184,9 +184,9 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
     effects.send(from, Answer{m.asked_at, s.memory.holder, s.disk.token});
 }
 
-// Frees the lease, unless the holder has renewed it after sending this Release. A holder can do
-// that if it crashes and forgets the release. The holder then acts as leader again, so the manager
-// must ignore the late Release.
+// Handles a Release message by freeing the lease. But a holder may send Release, crash, forget the
+// release and renew the lease, all before the Release arrives. That holder acts as leader again, so
+// the manager ignores a Release that was sent before the holder's latest renewal.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.released_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
@@ -204,8 +204,8 @@ void Lease::grant(State& s, const Context& ctx, NodeId holder, Effects& effects)
     effects.set_timer(Timer::expiry, TimerSpec::fixed(ctx.options.lease_ttl));
 }
 
-// Frees the lease without a disk write. If a crash makes the manager forget that the lease is free,
-// the manager merely waits for the old lease to expire once more.
+// Frees the lease. The change need not be written to the disk. If the manager crashes and forgets
+// that the lease is free, it merely waits for the old lease to expire again, which is safe.
 void Lease::set_free(State& s, const Context& ctx, Effects& effects) {
     s.memory.holder = no_node;
     s.memory.waits = false;

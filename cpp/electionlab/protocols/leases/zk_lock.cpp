@@ -144,10 +144,11 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    // Compute the session id that `start_service` gives this member. A session's id is the number
-    // of the transaction that created the session. Transaction 2 creates the leader's session, and
-    // transaction 3 creates the lock. The following transactions create the other members' sessions
-    // in order of node id.
+    // In a run with an initial leader, every member starts with an open session, so compute the id
+    // that `start_service` gives this member's session. A session's id is the number of the
+    // transaction that created it. Transaction 2 creates the leader's session, and transaction 3
+    // creates the lock. The following transactions create the other members' sessions in order of
+    // node id.
     const bool leads = ctx.self == ctx.initial_leader;
     const SessionId session =
         leads ? 2 : 3 + (ctx.self < ctx.initial_leader ? ctx.self : ctx.self - 1);
@@ -384,8 +385,9 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffect
         }
         case Step::write_crumb:
             if (r.code != Code::ok) {
-                // The write failed because another node has changed the breadcrumb, the znode that
-                // names the latest leader. This node must therefore have lost the lock.
+                // The breadcrumb is the znode that names the latest leader, and only the holder of
+                // the lock writes it. This node's write failed because another node has changed the
+                // breadcrumb, so this node must have lost the lock.
                 m.holds = m.is_candidate = false;
                 m.next = Step::read_lock;
                 return;

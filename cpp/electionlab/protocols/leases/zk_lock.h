@@ -141,9 +141,9 @@ struct ZkLock {
         coordination::Client client;
         Step asked = Step::nothing;  ///< the request in flight
         Step next = Step::nothing;   ///< the request to send once `asked` is answered
-        /// The epoch of the lock that this node holds. In the Kafka flavour, the field has a second
-        /// use while the node is still taking the lock. It then holds the previous epoch, which the
-        /// node has read from the epoch znode.
+        /// The epoch of the lock that this node holds. In the Kafka flavour, a node reads the
+        /// previous epoch from the epoch znode before it takes the lock. Between those two steps,
+        /// this field holds that previous epoch.
         Epoch lock_epoch = 0;
         /// The znode version that the node's next conditional write expects, or -1 if the znode
         /// does not exist. In the Kafka flavour, that write goes to the epoch znode. In the YARN

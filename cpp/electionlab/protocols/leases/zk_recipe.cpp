@@ -105,8 +105,8 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
         return {Role::leader, ctx.self, m.epoch};
     }
     if (m.is_candidate) {
-        // A candidate has no epoch yet, because it may still find a znode with a lower sequence
-        // number than its own.
+        // The epoch is derived from the sequence number of the leader's znode. A candidate does not
+        // know yet which znode that is, so it reports epoch 0.
         return {Role::candidate, no_node, 0};
     }
     return {Role::follower, m.leader, m.epoch};
@@ -375,8 +375,9 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     const std::vector<Place>& queue = in_order(names);
     const std::string& smallest = names[queue.front().second];
     m.epoch = number_of(smallest) + 1;
-    // The first znode may carry this node's id but be left over from an earlier session. A matching
-    // id alone therefore does not make this node the leader.
+    // The znode with the lowest sequence number names the leader. If that znode names this node, it
+    // may be left over from an earlier session, so this node does not count itself as the leader
+    // yet. The znode's full name is compared below.
     m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);
     if (m.own.empty() || m.resigning) {
         return;

@@ -195,8 +195,8 @@ template struct Raft<64>;
 template struct Raft<10240>;
 
 // Most simulations run Raft, and they spend most of their time in the two handlers below. The
-// attribute EL_FLAT speeds these handlers up by inlining every function that they call. Only
-// functions marked EL_COLD are not inlined.
+// attribute EL_FLAT speeds these handlers up by inlining every function that they call, except for
+// functions marked EL_COLD.
 template <>
 EL_FLAT View ProtocolOf<Raft<64>>::on_message(void* state, const ContextBase& context, NodeId from,
                                               const void* message, EffectBuffer& effects) const {

@@ -109,9 +109,9 @@ struct RaftOptions {
     [[nodiscard]] TimerSpec election_timer() const {
         return {election_timeout.min, election_timeout.max, timeout_policy, tick};
     }
-    /// Returns the first part of the election timer. The option `stickiness_by_ticks` splits that
-    /// timer in two. The first part ends one tick before the minimum election timeout, and
-    /// `remaining_timer` returns the second part.
+    /// With the option `stickiness_by_ticks`, the election timeout runs as two consecutive timers.
+    /// This function returns the first timer, which expires one tick before the minimum election
+    /// timeout. `remaining_timer` returns the second.
     [[nodiscard]] TimerSpec timer_before_minimum() const {
         const Duration wait = tick * (election_timeout.min.ns / tick.ns - 1);
         return {wait, wait, timeout_policy, tick};
@@ -217,8 +217,9 @@ template <class P>
 struct RaftExtensions;
 
 /// Declares the rules of Raft's election, which election_rules.h defines and explains. P is the
-/// protocol that uses these rules (`Raft` or `RaftLog`). P supplies the log and the members,
-/// through the functions that are listed at the end of the struct `Raft`.
+/// protocol that uses these rules (`Raft` or `RaftLog`). The rules ask P about the log and the
+/// cluster's members. The end of the struct `Raft` lists the functions that P must provide for
+/// this.
 template <class P>
 struct RaftElection : RaftMessages {
     using State = typename P::State;
@@ -325,8 +326,8 @@ struct Raft : RaftMessages {
     // --- Functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options& options, NodeId node);
     /// Returns a node's initial disk for a run that starts with an elected leader
-    /// (`initial_leader`). Every node has voted for that leader. The term of that vote is the
-    /// highest initial term plus one.
+    /// (`initial_leader`). The disk records a vote for that leader, in a new term that is one
+    /// higher than the highest initial term of any node.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         Election::on_start(s, ctx, effects);
@@ -394,11 +395,12 @@ struct Raft : RaftMessages {
         return ctx.options.extensions.nodes_are_equal() ||
                ctx.options.extensions.may_campaign(node);
     }
-    /// Whether the leader may serve reads. A leader must first know all committed entries, but
-    /// `Raft` has no replicated log, so the answer is always yes.
+    /// Whether the leader may serve reads. In full Raft, a new leader must first learn which
+    /// entries are committed. This class has no replicated log, so the answer is always yes.
     static bool may_read(const State&, const Context&) { return true; }
     /// `FollowerReply` is the type of a follower's reply to a heartbeat. `needs_replies` returns
-    /// whether a reply from the current term can have any effect on the node that receives it.
+    /// whether the leader uses such replies for more than their term, as it does with CheckQuorum.
+    /// If not, a reply from the current term has no effect.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
         return ctx.options.extensions.uses_replies();

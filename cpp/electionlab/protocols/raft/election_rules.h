@@ -201,9 +201,10 @@ void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& 
     }
 }
 
-// Returns whether this node needs an election timer. A node needs the timer if it may run for
-// election, so a learner or a removed member normally has none. If the nodes have priorities, every
-// node that can grant votes needs the timer too (see `need_election_timer`).
+// Returns whether this node needs an election timer. Normally only a node that may run for election
+// needs one, so a learner or a removed member has none. If the nodes have priorities, every node
+// that can grant votes needs the timer too, because each timeout lowers the priority that the node
+// demands of a candidate.
 template <class P>
 bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
     return P::may_campaign(s, ctx, ctx.self) || Extensions::need_election_timer(ctx) ||
@@ -404,8 +405,8 @@ void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& e
 template <class P>
 bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message& message) {
     if (!ctx.options.mutations.empty()) {
-        // If any bug is injected, no reply counts as stale, because some bugs lower a node's term
-        // or count old replies.
+        // If any bug is injected, treat every reply as one that can still have an effect, because
+        // some bugs lower a node's term or count old replies.
         return false;
     }
     const Term current = s.disk.current_term;

@@ -47,9 +47,9 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the message grants a PreVote. The receiver does not adopt the term of such a
-    /// reply. Adopting a newer term would cancel the receiver's PreVote campaign, although the
-    /// sender has just supported that campaign.
+    /// Returns whether the message is a reply that grants a PreVote. Such a reply is an exception
+    /// to the rule that a node adopts any newer term. Adopting the term would cancel the receiver's
+    /// PreVote campaign, which the sender has just supported.
     template <class Kind>
     EL_HOT static bool is_granted_pre_vote(const Kind& m) {
         if constexpr (std::same_as<Kind, PreVoteReply>) {
@@ -91,8 +91,9 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    /// Sends numbered heartbeats in place of plain ones if a lease or a read depends on the
-    /// replies. Returns whether it did so.
+    /// If the leader uses a lease or has a read waiting, it must know which heartbeat each reply
+    /// answers. In that case, this function sends numbered heartbeats in place of plain ones.
+    /// Returns whether it did so.
     EL_HOT static bool replace_heartbeat(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.reads != ReadPolicy::lease &&
             s.memory.extensions.rounds.open == 0) {
@@ -129,8 +130,9 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the option `failure_detector` is on, in which case the detector handles the
-    /// heartbeat timeout. The detector and Raft's heartbeats share one timer.
+    /// Handles the heartbeat timer if the option `failure_detector` is on, and returns whether it
+    /// did so. The failure detector has no timer of its own, and shares the timer of Raft's
+    /// heartbeats.
     EL_HOT static bool handle_heartbeat_timeout(State& s, const Context& ctx, Effects& effects) {
         if (!ctx.options.extensions.failure_detector) {
             return false;
@@ -139,10 +141,10 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    /// Returns whether the option `priorities` makes this node need an election timer, even if the
-    /// node never runs for election. A voter refuses candidates below a certain priority, and each
-    /// election timeout lowers that threshold. Without the timer, the voter might refuse every
-    /// candidate forever.
+    /// Returns whether this node needs an election timer because of the option `priorities`. With
+    /// that option, a voter refuses candidates below a certain priority, and each election timeout
+    /// lowers that threshold. So even a voter that never runs for election needs the timer, or it
+    /// might refuse every candidate forever.
     EL_HOT static bool need_election_timer(const Context& ctx) {
         return !ctx.options.extensions.priorities.empty() && P::can_grant_votes(ctx);
     }
@@ -152,9 +154,9 @@ struct RaftExtensions : RaftMessages {
         return ctx.options.extensions.failure_detector;
     }
 
-    /// Sets the election timer, including any backoff after failed elections, and returns true. If
-    /// `fast_path` is set, there is never a backoff. The function then only returns false, and the
-    /// caller sets the ordinary timer.
+    /// Sets the election timer, lengthened by any backoff after failed elections, and returns true.
+    /// The flag `fast_path` implies that backoff is switched off. If that flag is set, the function
+    /// does nothing and returns false, and the caller sets the ordinary timer.
     EL_HOT static bool set_timer_with_backoff(const State& s, const Context& ctx,
                                               Effects& effects) {
         if (ctx.options.extensions.fast_path) {
@@ -172,9 +174,9 @@ struct RaftExtensions : RaftMessages {
         Vendor::start_detector(ctx, effects);
     }
 
-    /// Just before it crashed, the node may have acknowledged a heartbeat on which a leader's lease
-    /// depends. To keep that lease safe, the restarted node withholds its vote as if it had just
-    /// heard from a leader.
+    /// If leases are used, a restarted node withholds its vote as if it had just heard from a
+    /// leader. This is necessary because the node may have acknowledged a heartbeat just before it
+    /// crashed, and the leader's lease relies on the node not voting for a while afterwards.
     static void on_restart(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.reads == ReadPolicy::lease) {
             record_leader_contact(s, ctx, effects);
@@ -241,9 +243,10 @@ struct RaftExtensions : RaftMessages {
     // Returns whether the node withholds its vote from a candidate of `term`. The node does so if
     // it believes that a leader is alive and `term` is newer than its own term.
     //
-    // Leases need one more case. The node may already have adopted `term` from another message,
-    // such as a late reply, without voting or finding a leader in that term. The node must still
-    // withhold its vote, because the previous leader's lease relies on that.
+    // If leases are used, the node also withholds its vote in its own term, as long as it has
+    // neither voted nor found a leader in that term. The node may have adopted that term from
+    // another message, such as a late reply, while the previous leader's lease still relies on the
+    // node not voting.
     EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term) {
         const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
                                   s.memory.leader == no_node;
@@ -252,8 +255,8 @@ struct RaftExtensions : RaftMessages {
     }
 
     // The node has heard from a leader, so it withholds its vote for the minimum election timeout.
-    // A newer term does not end that period, because the leader's lease may depend on the whole
-    // period.
+    // The leader's lease may rely on the node not voting for that whole period, so even a newer
+    // term does not end the period early.
     EL_COLD static void record_leader_contact(State& s, const Context& ctx, Effects& effects) {
         s.memory.extensions.withholds = true;
         s.memory.extensions.withholds_until = ctx.clock + ctx.options.election_timeout.min;
@@ -265,11 +268,11 @@ struct RaftExtensions : RaftMessages {
         cancel_pre_vote(s, effects);
     }
 
-    // Handles the first of the two expiries of the election timer under the option
-    // `stickiness_by_ticks`. That option makes a node withhold its vote for a number of ticks,
-    // which the node counts with its election timer. The first expiry comes one tick before the
-    // minimum election timeout. The node now withholds its vote for one more tick, and sets the
-    // timer to the rest of the timeout.
+    // With the option `stickiness_by_ticks`, a node that has heard from a leader withholds its vote
+    // for a number of ticks. To count these ticks, the node first sets its election timer to one
+    // tick less than the minimum election timeout. This function runs when that timer expires. The
+    // node withholds its vote for one more tick, and sets the timer to the rest of the election
+    // timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[leader_lease_expires] has not heard from its leader for an election timeout minus "
@@ -526,9 +529,9 @@ struct RaftExtensions : RaftMessages {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
         ext.transfer_to = command.to;
-        // The leader gives up its lease for the rest of the term. TimeoutNow may be delayed, so the
-        // target could start an election at any later time, and voters would not withhold their
-        // votes from it.
+        // The leader gives up its lease for the rest of the term. A lease is safe only while the
+        // followers refuse to vote, but they do vote for the target of a transfer. The target may
+        // run for election at any later time, because the TimeoutNow message may be delayed.
         if (!Bug::transfer_keeps_lease(ctx)) {
             ext.lease_given_up = true;
             ext.leased = false;
@@ -675,10 +678,10 @@ struct RaftExtensions : RaftMessages {
         if (m.term < s.disk.current_term) {
             effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
                          m.term);
-            // Reply with round 0 instead of repeating the heartbeat's round number. By the time the
-            // reply arrives, the sender may be the leader of this node's term. Every term numbers
-            // its rounds from 1, so the sender could mistake the old number for a round of the new
-            // term.
+            // The heartbeat is from an old term, so the reply must not acknowledge its round number
+            // and carries round 0 instead. By the time the reply arrives, the sender may have
+            // become the leader of this node's term. Every term numbers its rounds from 1, so the
+            // sender could then mistake the old number for a round of the new term.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
         }
         Election::follow(s, ctx, from, effects);

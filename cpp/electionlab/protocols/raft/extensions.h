@@ -70,8 +70,8 @@ struct RaftExtensionOptions {
     /// sets this flag if three conditions hold. All nodes are ordinary voters, election timeouts
     /// have no backoff, and no rule depends on when a node last heard from the leader.
     bool fast_path = false;
-    /// Whether the leader uses only the term of a heartbeat's reply, because no enabled extension
-    /// needs the reply for anything else. `prepare` sets this flag.
+    /// True if no enabled extension, such as CheckQuorum, needs the replies to heartbeats. The
+    /// leader then only checks the term of each reply. `prepare` sets this flag.
     bool ignores_replies = false;
 
     template <class Self, class Visit>
@@ -170,8 +170,8 @@ struct RaftExtensionOptions {
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
     }
-    /// Whether a node ignores real vote requests while it hears from a leader. This does not
-    /// concern PreVote requests, which such a node always refuses.
+    /// Whether a node ignores vote requests while it hears from a leader. The result does not apply
+    /// to PreVote requests, because a node that hears from a leader always refuses those.
     [[nodiscard]] bool withholds_votes() const {
         return !fast_path && (leader_stickiness || reads == ReadPolicy::lease);
     }
@@ -181,9 +181,9 @@ struct RaftExtensionOptions {
     }
     /// Returns how long a leader's lease lasts on the leader's clock. The lease starts when the
     /// leader sends a round of heartbeats. A follower that acknowledges the round withholds its
-    /// vote for `timeout`, and the lease must end first, even if the leader's clock is slow and the
-    /// follower's is fast. With a maximum clock drift of r, the result is therefore `timeout` *
-    /// (1-r)/(1+r).
+    /// vote for `timeout`. The lease must end before the follower may vote again, even if the
+    /// leader's clock is slow and the follower's is fast. With a maximum clock drift of r, the
+    /// result is therefore `timeout * (1-r)/(1+r)`.
     [[nodiscard]] Duration lease(Duration timeout) const;
 };
 

@@ -135,8 +135,9 @@ void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effe
     begin_change(s, ctx, {members, !Bug::no_joint_consensus(ctx)}, effects);
 }
 
-// The leader accepts only one membership change at a time. The exception is a pending change that
-// waits for a learner to catch up. Such a change might wait forever, so a new request replaces it.
+// Accepts or refuses a request for a membership change. The leader refuses the request while
+// another change is in progress. But if the earlier change is only waiting for a learner to catch
+// up, the new request replaces it, because that wait might never end.
 void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& change,
                            Effects& effects) {
     const bool has_pending_change = !s.memory.change.members.empty();
@@ -210,9 +211,9 @@ Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
 // configuration. If a committed change has removed the leader from the voters, the leader steps
 // down (Raft paper, section 6).
 bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
-    // The leader must first commit an entry of its own term. Until then, a node with a competing
-    // configuration from an earlier term could still win an election. Ongaro added this rule in
-    // 2015, to correct the thesis.
+    // The leader may change the configuration only after it has committed an entry of its own term.
+    // Until then, a node with a competing configuration from an earlier term could still win an
+    // election. Ongaro added this rule in 2015, to correct his thesis.
     const bool may_reconfigure = has_committed_in_term(s) || Bug::change_before_noop(ctx);
     if (!may_reconfigure || has_uncommitted_configuration(s, ctx)) {
         return false;
@@ -313,8 +314,9 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
 // Handles the leader's resignation. The earlier a follower appears in `m.successors`, the sooner it
 // runs for election.
 //
-// The leader breaks ties in that list by node id. The model checker may nevertheless treat the
-// nodes as interchangeable, because the order affects only the length of a timeout.
+// The leader orders equally up-to-date successors by node id. A rule that depends on ids would
+// normally keep the model checker from treating the nodes as interchangeable. This rule does not,
+// because the order affects only the length of a timeout.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {

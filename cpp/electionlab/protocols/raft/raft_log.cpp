@@ -56,10 +56,10 @@ auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
     return disk;
 }
 
-// Returns a node's initial disk for a run that starts with an elected leader (`initial_leader`).
-// Normally every member already has that leader's no-op entry. If the options specify initial logs,
-// the no-op is left out. The run then starts right after the election, and the leader still has to
-// repair the followers' logs (Raft paper, Figure 7).
+// Returns a node's initial disk for a run that starts with an elected leader (`initial_leader`). A
+// new leader appends a no-op entry, and by default every member starts with that entry in its log.
+// If the options specify initial logs, the members start with exactly those logs instead. The
+// leader then still has to append the no-op and repair the followers' logs (Raft paper, Figure 7).
 auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
     Disk disk = initial_disk(options, node);
     const Term term = Raft<>::warm_disk(options, node, leader).current_term;
@@ -91,8 +91,9 @@ WriteRules RaftLog::write_rules(const Options& options) {
 // the resulting state, such as advancing the commit index.
 template <class Handler>
 void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
-    // A scenario script can make a node the leader without an election. In that case `progress` is
-    // still empty, so fill it now.
+    // `progress` holds the leader's replication state for each node, and is normally filled when
+    // the node wins an election. A scenario script can make a node the leader without an election,
+    // so fill `progress` now if it is still empty.
     if (leads(s)) {
         s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
     }
@@ -239,8 +240,8 @@ void RaftLog::on_command(State& s, const Context& ctx, const Command& command, E
 
 // --- Invariants, and the interface for the model checker -----------------------------------------
 
-// Returns the invariants of the election, with an exemption for a node that has lost its disk. Such
-// a node no longer takes part in the cluster.
+// Returns the invariants of the election. They are not checked for a node that has lost its disk,
+// because such a node no longer takes part in the cluster.
 constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
     return []<std::size_t... i>(std::index_sequence<i...>) {
         return std::array{
@@ -262,9 +263,10 @@ std::vector<Property<RaftLog>> RaftLog::properties() {
     return all;
 }
 
-// Returns whether the model checker may treat the nodes as interchangeable. Unlike in `Raft`, the
-// nodes may have different initial logs, terms and membership. Those options are copied into each
-// node's state at the start, and no rule reads them afterwards.
+// Returns whether the model checker may treat the nodes as interchangeable. Unlike in `Raft`, this
+// is allowed even if the options give the nodes different initial logs, terms or membership. The
+// reason is that those options only determine each node's initial state, and no rule reads them
+// afterwards.
 bool RaftLog::symmetric(const Options& options) {
     RaftOptions rules = options;
     rules.logs.clear();
@@ -289,7 +291,8 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
 
 // Explains why no leader can be elected. With majority quorums, the function returns no value,
 // because the simulator works out the reason itself from the nodes' configurations. With any other
-// kind of quorum, the voters never change, so `Raft::why_no_leader` gives the right explanation.
+// kind of quorum, the voters cannot change, so the function reuses the explanation of `Raft`, which
+// assumes fixed voters.
 std::optional<std::string> RaftLog::why_no_leader(const Options& options,
                                                   std::span<const View> views) {
     if (options.extensions.quorum.kind == Quorum::Kind::majority) {

@@ -136,9 +136,10 @@ struct RaftLog : RaftMessages {
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;
-        /// The whole log. Taking a snapshot deletes nothing here, because the entries up to
-        /// `snapshot_index` serve as the snapshot's contents. A leader sends those entries only in
-        /// InstallSnapshot, never in AppendEntries.
+        /// The whole log, including the entries that a snapshot covers. A real node would delete
+        /// those entries, but here the entries up to `snapshot_index` stay and serve as the
+        /// snapshot's contents. A leader sends those entries only in InstallSnapshot, never in
+        /// AppendEntries.
         Log<Entry> log;
         Index snapshot_index = 0;
         /// The snapshot's configuration, followed by the configurations in the log. The list is

@@ -44,9 +44,9 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
 }
 
 // Stores the received entries, and returns the index of the last one. A follower deletes its own
-// entries only if they conflict with the received ones (Raft paper, section 5.3). Entries beyond
-// the received ones must stay, because this message may have been delayed and the follower may
-// already have acknowledged them.
+// entries only if they conflict with the received ones (Raft paper, section 5.3). In particular, it
+// keeps any entries beyond the received ones, because this message may be an old one, and the
+// follower may already have acknowledged those later entries.
 auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
     -> Index {
     const Log<Entry> before = s.disk.log;
@@ -169,9 +169,9 @@ void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effect
 }
 
 // The leader sends a follower the entries that start at that follower's nextIndex (Raft paper,
-// section 5.3). The leader's snapshot may have replaced some of these entries. Sending a snapshot
-// is expensive, so the leader first tries the entries after the snapshot. It sends the snapshot
-// only if the follower rejects them.
+// section 5.3). If the leader's snapshot has replaced some of these entries, the leader sends only
+// the entries after the snapshot. Sending the snapshot itself is expensive, so the leader does that
+// only if the follower rejects this message.
 void RaftLog::send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
                            std::int64_t round) {
     const Index next = s.memory.progress[to - 1].next_index;
@@ -282,9 +282,10 @@ void RaftLog::advance_commit_index(State& s, const Context& ctx, Effects& effect
     }
 }
 
-// A leader may count itself towards a commit only after its own disk write is complete. Normally it
-// learns this from a follower's reply. A leader that is a quorum by itself may never get a reply,
-// so it sets a timer that expires when the write is complete.
+// A leader counts as a replica of an entry only after its own disk write is complete. Normally a
+// follower's reply proves this, because the leader sends entries only after writing them. But a
+// leader that is a quorum by itself may never get a reply, so it sets a timer that expires when the
+// write is complete.
 void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
     Nodes itself;
     itself.insert(ctx.self);
@@ -298,10 +299,10 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
 
 // --- Clients (section 8) -------------------------------------------------------------------------
 
-// Answers each client whose value is in an uncommitted entry up to index `last`. The leader needs
-// no list of waiting clients, because exactly one client waits for each uncommitted value of the
-// leader's term. An answer is recorded as a trace note instead of being sent as a message.
-// python/electionlab/traces/client_history.py collects these notes.
+// The leader answers the clients whose values are in the log entries after the commit index, up to
+// index `last`. Each value from the leader's own term has exactly one waiting client, so the leader
+// needs no separate list of clients. Clients are not simulated as nodes, so each answer is recorded
+// as a trace note. python/electionlab/traces/client_history.py collects these notes.
 void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
                              Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {

@@ -69,9 +69,9 @@ struct RaftVendorRules : RaftMessages {
     }
 
     // Tells the failure detectors of all other nodes that this process is alive. A real detector
-    // sends pings and gets replies, but only the replies are simulated. They are sent as
-    // HeartbeatReply with term 0. No leader ever has term 0, so the receiver can tell them from
-    // Raft's own replies.
+    // sends pings and gets replies, but only the replies are simulated. The simulation reuses the
+    // message HeartbeatReply for them, with term 0. No leader ever has term 0, so the receiver
+    // cannot confuse this message with a reply to one of Raft's heartbeats.
     EL_COLD static void announce_alive(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[reports_process_alive] tells the failure detectors that its process is alive");
@@ -84,8 +84,8 @@ struct RaftVendorRules : RaftMessages {
 
     // Handles the failure detector's report that the process of node `from` is alive. A follower
     // treats a report about its leader like a heartbeat. A leader with CheckQuorum treats the
-    // report like a follower's reply. Either may be misled, because Raft may have stopped working
-    // in a live process.
+    // report like a follower's reply. In both cases the report can be misleading, because a process
+    // can be alive although its Raft code has stopped working.
     static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
         if (from == s.memory.leader) {
             effects.note(
@@ -98,9 +98,10 @@ struct RaftVendorRules : RaftMessages {
         }
     }
 
-    // If a node's leader asks for votes, that leader has restarted or stepped down, so the node
-    // stops following it. Otherwise the failure detector would make the node refuse every candidate
-    // for as long as the old leader's process is alive.
+    // Makes this node stop following its leader if that leader is the `candidate` that asks for
+    // votes. The request shows that the leader has restarted or stepped down. But the failure
+    // detector only sees that the leader's process is alive, so without this rule the node would
+    // keep following that leader and refuse every candidate.
     static void forget_campaigning_leader(State& s, const Context& ctx, NodeId candidate) {
         if (ctx.options.extensions.failure_detector && candidate == s.memory.leader) {
             s.memory.leader = no_node;

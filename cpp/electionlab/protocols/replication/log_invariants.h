@@ -40,9 +40,9 @@ struct LogView {
 /// The protocol never reads them. They survive a crash, and even the loss of the node's disk.
 ///
 /// The struct is kept small, because every field increases the number of states that the model
-/// checker must explore. It records only the entries that the node committed as a leader, which is
-/// enough because every entry is first committed by a leader. The flags `overwrote` and `dropped`
-/// are never set in a correct run.
+/// checker must explore. So it records only the entries that the node committed as a leader. This
+/// is enough, because every entry is first committed by a leader. The flags `overwrote` and
+/// `dropped` are never set in a correct run.
 template <class Entry, class Term = Epoch>
 struct GhostState {
     Log<Entry> committed;  ///< The longest prefix that the node has committed as a leader.
@@ -83,10 +83,10 @@ class LogInvariants {
         ghost.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
         ghost.dropped |= !now.entries.starts_with(entries, before.committed);
-        // Record the entries that the node has committed as a leader. The test of `same_term`
-        // covers a leader that commits and then steps down in the same event. If the new commit
-        // contradicts `ghost.committed`, the old entries are kept, so that an invariant reports the
-        // contradiction.
+        // Record in `ghost.committed` the entries that the node has committed as a leader. That
+        // includes a leader that commits and then steps down in the same event (`same_term`). If
+        // the node's log contradicts the entries recorded earlier, the record is left unchanged, so
+        // that an invariant can report the contradiction.
         if ((leads || same_term) && now.committed > ghost.committed.last_index() &&
             now.entries.starts_with(ghost.committed)) {
             ghost.committed = now.entries.prefix(now.committed);
@@ -100,10 +100,10 @@ class LogInvariants {
         auto ghost = std::move(s.memory.ghost);
         s.memory = {};
         if (was_writing) {
-            // The crash interrupted a disk write. A leader that is a quorum by itself may already
-            // have committed entries of that write. No other node can know of this commit, because
-            // messages are sent only after the write. So remove the lost entries from
-            // `ghost.committed`, as if they had never been committed.
+            // The crash interrupted a disk write, so the entries of that write are lost. A leader
+            // that is a quorum by itself may already have committed them. This is not a violation,
+            // because messages are sent only after the write, so no other node knows of the commit.
+            // Remove the lost entries from `ghost.committed`, as if they had never been committed.
             auto& committed = ghost.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
@@ -217,9 +217,9 @@ class LogInvariants {
             return P::logs_match(a, b);
         } else {
             // Log matching is violated if the logs have the same term at an index but differ at or
-            // before that index. Search backwards for such an index. Terms never decrease along a
-            // log, so the search can skip the entries of one log that have a newer term than the
-            // other log has at `index`.
+            // before that index. Search backwards for such an index. If the two terms at `index`
+            // differ, skip all entries that are newer than the lower term. Those entries cannot
+            // match the other log, because terms never decrease along a log.
             const auto first = P::log(a), second = P::log(b);
             std::int64_t index = std::min(first.entries.last_index(), second.entries.last_index());
             while (!first.entries.starts_with(second.entries, index)) {
@@ -235,10 +235,12 @@ class LogInvariants {
         }
     }
 
-    /// Calls holds(entries, count, term) for two prefixes, and returns whether both calls return
-    /// true. The first prefix is the part of its log that the node now regards as committed. The
-    /// second is the prefix that the node once committed as a leader. The arguments mean that the
-    /// first `count` of `entries` were committed in `term` or earlier. An empty prefix is skipped.
+    /// Tests the predicate `holds` on the entries that a node knows to be committed. The predicate
+    /// is called as holds(entries, count, term), where the first `count` of `entries` were
+    /// committed in `term` or earlier. It is called for two log prefixes, unless they are empty:
+    ///  - the prefix that the node now regards as committed
+    ///  - the prefix that the node once committed as a leader
+    /// Returns whether all calls returned true.
     static bool all_commits(const State<P>& s, const auto& holds) {
         const auto log = P::log(s);
         const auto& ghost = s.memory.ghost;
