@@ -43,7 +43,10 @@ def _views(cluster: Cluster) -> list[_View]:
 def _during(
     views: Sequence[_View], spans: Iterable[CutSpan]
 ) -> Iterator[tuple[CutSpan, list[_View]]]:
-    """Yields each period with cut links, and the `_View` entries that overlap that period."""
+    """Yields each period in which links are cut, with the nodes' roles during that period.
+
+    The roles are the entries of ``views`` that overlap the period in time.
+    """
     place, inside = 0, list[_View]()
     for span in spans:
         inside = [view for view in inside if view.end_ms > span.start_ms]
@@ -66,14 +69,15 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     together = float(cluster.metrics["split_brain_ms"])
     if together and (first := cluster.config["initial_leader"]):
         # Some setups have two leaders even without a fault, such as Bully with a low-numbered
-        # initial leader. The student must earn no points for that, so compare with a run without
-        # faults.
+        # initial leader. The student earns the goal only if the faults caused the split brain. So
+        # repeat the run without faults, and require that it has two leaders for less time.
         quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
         quiet.run(until=cluster.now, max_events=cluster.event_count + 1000)
         if quiet.metrics["split_brain_ms"] >= together:
             return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]
-    # `leading` is sorted by start time, so the earliest overlap is between two adjacent entries.
+    # `leading` holds the periods in which some node was leader, sorted by start time. The earliest
+    # overlap of two periods is therefore between neighbours in this list.
     for before, view in itertools.pairwise(leading):
         if before.end_ms > view.start_ms:
             who = " and ".join(
@@ -108,7 +112,10 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
-    """Checks that a minority node runs for election and loses, while the majority has a leader."""
+    """Checks the goal that a node on a partition's minority side runs for election and loses.
+
+    The majority side must have a leader meanwhile.
+    """
     from electionlab.traces import timeline
 
     views, members = _views(cluster), cluster.protocol.nodes

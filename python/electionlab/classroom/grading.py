@@ -33,8 +33,8 @@ REPAIRS = ("restart", "resume", "heal")
 _SCHEDULERS = ("at", "when", "at_random")
 #: A student may never use these actions, because they could fake any outcome.
 _FORGERIES = ("set_state", "send", "set_options")
-#: The keys of a cluster's configuration that a student may change in every task. Faults that the
-#: student schedules under "actions" still count towards the task's limit on faults.
+#: The entries of a cluster's configuration that a student may set in every task. The entry
+#: "actions" schedules faults, and those faults still count towards the task's fault limit.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
 
@@ -254,7 +254,7 @@ class Task:
         return Grade(who, self.name, (*rules, *goals), cluster.trace.hash)
 
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
-        """Checks the rules of the task that need only the trace's header and no replay."""
+        """Checks the task's rules that can be judged from a trace's header, without a replay."""
         rules = self._rules_of_protocol(recipe)
         done = repr((recipe["config"], recipe.get("journal")))
         if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:

@@ -142,7 +142,10 @@ class _File(NamedTuple):
 
 
 def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[str]]:
-    """Returns the trace files among the paths, and the names of the files that are skipped."""
+    """Searches the given files and folders for submitted traces.
+
+    Returns the trace files, and the names of the other files, which are skipped.
+    """
     found: list[_File] = []
     left_out: list[str] = []
     for given in paths:
@@ -297,7 +300,10 @@ class _Seeds:
         return unicodedata.normalize("NFC", name).casefold().strip()
 
     def of(self, names: Iterable[str]) -> int | None:
-        """Returns the seed of the first of ``names`` that is on the class list, or None."""
+        """Returns the seed assigned to the first name in ``names`` that belongs to a student.
+
+        Returns None if none of the names is on the class list.
+        """
         for given in names:
             name = self._names.get(self._plain(given))
             if name is not None:
@@ -313,7 +319,9 @@ class _Seeds:
 
 
 class _PrefixHashes(NamedTuple):
-    """The hashes of all prefixes of a trace. They reveal copied runs without keeping the traces.
+    """A fingerprint of a submitted trace, used to detect copied runs without keeping the trace.
+
+    It consists of one hash for each prefix of the trace's rows.
 
     Attributes:
         sums: For each row, a hash of all rows up to it.

@@ -102,7 +102,7 @@ def advise(
 
 
 def _advise(system: str, **given: Any) -> Advice:
-    """Calls `advice.advise`, and rewrites its errors to name CLI flags instead of parameters."""
+    """Calls `advice.advise`, and replaces the parameter names in its errors with CLI flags."""
     try:
         return advice.advise(system, **given)
     except ValueError as error:

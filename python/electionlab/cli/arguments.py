@@ -162,8 +162,8 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
 
 def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
     """Builds the named protocol with options that are each written as NAME=VALUE."""
-    # Build the protocol without options first, so that a wrong protocol name is reported before the
-    # options are parsed.
+    # This first call only validates the protocol's name and size. A wrong name must be reported
+    # here, because `_option` looks the name up to parse the options.
     make_protocol(name, nodes)
     return make_protocol(name, nodes, dict(_option(name, text) for text in options))
 

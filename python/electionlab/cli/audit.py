@@ -1,4 +1,4 @@
-"""The command `audit`, which explains from its logs why a real cluster changed its leader."""
+"""The command `audit`, which reads a real cluster's logs and explains each leader change."""
 
 from __future__ import annotations
 

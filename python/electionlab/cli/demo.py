@@ -33,9 +33,9 @@ ECDF_TRIALS = 2_000
 DEADLINE_MS = 60_000.0
 #: How long a leader may be silent before it is suspected.
 TIMEOUT_MS = 1000.0
-#: The number of nodes for each protocol that the demo prints event by event. Raft gets five nodes,
-#: so that it is easy to see how a majority forms. Bully and Ring get three, because each of their
-#: nodes starts an election and more output would not fit on a screen.
+#: The cluster size for each protocol whose election the demo prints event by event. Raft gets five
+#: nodes, so that it is easy to see how a majority forms. Bully and Ring get only three, because
+#: every node of these protocols starts an election, and the output must fit on a screen.
 CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
 
 

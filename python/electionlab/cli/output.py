@@ -53,8 +53,8 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
             typer.echo(f"error: {where}: {shown(error.strerror or error)}", err=True)
             raise typer.Exit(2) from None
         except (ValueError, ModuleNotFoundError) as error:
-            # Report a ModuleNotFoundError as a usage error too, because it usually means that an
-            # optional dependency is not installed.
+            # A ModuleNotFoundError usually means that an optional dependency is not installed, so
+            # it is reported as a usage error, like a ValueError.
             typer.echo(f"error: {shown(error, 5000)}", err=True)
             raise typer.Exit(2) from None
 
@@ -137,8 +137,8 @@ def report_run(
     """Prints a finished run and saves its plot if requested. Exits with 1 if the run failed."""
     trace = cluster.trace
     outcome = outcome_of(cluster)
-    # Save the plot before printing, because printing stops early if the reading program closes the
-    # pipe.
+    # Save the plot first. If the output is piped to a program such as `head`, printing can end the
+    # command with a broken pipe, and the plot must not be lost then.
     if plot is not None:
         save_plot(lambda: trace.plot(zoom=True), plot)
     try:

@@ -220,8 +220,8 @@ def judge(name: str, answer: Any) -> Judgement:
         if callable(answer):
             said = f"{type(failure).__name__}: {said}"
         elif not isinstance(failure, ValueError):
-            # Only the message of a ValueError is written for students. For any other error, show
-            # the student's answer in place of the message.
+            # The checks raise ValueError with a message meant for the student. Any other error's
+            # message is internal, so show the student's answer instead.
             said = _short(answer)
         return Judgement(False, f"this cannot be checked ({said}); expected {exercise.answer}")
 

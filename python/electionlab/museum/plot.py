@@ -1,4 +1,4 @@
-"""Plots the failing run of a documented bug above the same steps of the repaired protocol."""
+"""Plots the run that triggers a documented bug, and below it the same run with the bug fixed."""
 
 from __future__ import annotations
 
@@ -51,8 +51,9 @@ def plot_shown(
         cluster = run.cluster()
         cluster.run(until=end_ms)
         plot_space_time(cluster.trace, ax=one)
-        # If the repaired protocol could not replay all steps, fade out its plot from the point
-        # where the replay stopped.
+        # The fixed protocol replays the steps of the buggy run, but one of these steps may be
+        # impossible once the bug is fixed. In that case, fade out the rest of the fixed protocol's
+        # plot.
         if run is beside.run and beside.refused is not None:
             one.axvspan(run.trace.end_ms, end_ms, color="white", alpha=0.85, zorder=100)
         if beside.parts is not None:

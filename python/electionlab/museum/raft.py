@@ -72,8 +72,9 @@ def _waiting(node: Mapping[str, Any]) -> int:
 # --- search settings ------------------------------------------------------------------------------
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
-#: With the timing model IN_TIME, every message takes one tick of 10 ms. With the Raft options
-#: COARSE, a leader sends two heartbeats within the shortest election timeout.
+#: Coarse timing for model checking Raft. In the timing model IN_TIME, time advances in ticks of 10
+#: ms and every message takes one tick. With the Raft options COARSE, a leader sends two heartbeats
+#: within the shortest election timeout.
 IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 

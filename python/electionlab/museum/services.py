@@ -19,8 +19,8 @@ from electionlab.protocols.catalog import (
     ZkRecipe,
 )
 
-#: ZooKeeper session settings for the checks below. If every message takes 100 ms, only a fault can
-#: make a session expire.
+#: ZooKeeper session settings for the model checks below. The session timeout is long enough for a
+#: message delay of 100 ms, so a session expires only if a fault occurs.
 _SESSIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,

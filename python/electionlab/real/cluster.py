@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _WAIT_POLL_S = 0.02
-#: The interval in seconds at which this process asks external servers for their role. A server is
-#: external if this process did not start it.
+#: How often this process asks each external server for its role, as an interval in seconds. An
+#: external server is one that was already running, and that this process did not start.
 _STATUS_POLL_S = 0.05
 
 
@@ -247,8 +247,9 @@ class RealCluster(ABC):
     def _launch(self, node: int) -> None:
         argv, delay = self._argv(node), self._delay_file(node)
         if "write_delay_ms" in self.system:
-            # Write the configured disk delay only at the member's first launch. Otherwise a restart
-            # would undo a later call to `set_disk`.
+            # Write the initial fsync delay to the member's delay file only at the first launch. At
+            # a restart the file already exists, and may hold a newer delay from `set_disk` that
+            # must be kept.
             if not delay.exists():
                 slow_disk.set_delay(delay, self.system["write_delay_ms"])
             script = [sys.executable, "-I", "-S", slow_disk.__file__]
@@ -348,7 +349,7 @@ class RealCluster(ABC):
         self._paused.discard(node)
 
     def set_disk(self, node: int | str, write_delay_ms: float) -> int:
-        """Sets how long a member's fsync calls take. Calls in progress get the new delay too.
+        """Sets how long a member's fsync calls take, including the calls that are already waiting.
 
         A very long delay stalls the disk. Set a short delay to end the stall.
 

@@ -26,7 +26,7 @@ def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
 
 
 class KazooRenewalLogger(logging.Handler):
-    """A logging handler that reports each kazoo request as a renewal of the ZooKeeper session.
+    """A logging handler that reports a session renewal whenever kazoo sends a ZooKeeper request.
 
     ZooKeeper renews a session on every request, not only on pings.
     """
@@ -38,7 +38,10 @@ class KazooRenewalLogger(logging.Handler):
 
 
 def make_election(plan: dict[str, Any]) -> Any:
-    """Creates the election client named by ``plan["recipe"]``, and makes it log its renewals."""
+    """Creates the etcd or ZooKeeper election client that ``plan["recipe"]`` names.
+
+    The client is set up to log each renewal of its lease or session.
+    """
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
         from electionlab.real.recipes import flawed
@@ -120,8 +123,8 @@ def contend(plan: dict[str, Any]) -> None:
             log("leads", token=token, granted_s=getattr(election, "granted_s", None))
             while election.leads and "resign" not in requests:
                 log("works")
-                # Simulate work between the leadership check and the write. Leadership can be lost
-                # in this gap.
+                # Sleep to simulate work. The process has just checked that it leads, but it can
+                # lose leadership during this sleep and will then still send the write below.
                 time.sleep(plan["work_ms"] / 1e3)
                 log("writes")
                 try:

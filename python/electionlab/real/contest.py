@@ -366,8 +366,8 @@ class Contest:
                     paused = contender
                     self._record("pause", paused, at_ns=when["mono_ns"])
                     return True
-                # The contender was frozen too late, after it had already begun its write. Resume it
-                # and try again.
+                # The caller asked for a pause just before the contender's write, but the write had
+                # already begun when SIGSTOP arrived. Resume the contender and try again.
                 self.processes.signal(f"contender{contender}", signal.SIGCONT)
             return False
 

@@ -28,12 +28,13 @@ Columns = dict[str, npt.NDArray[Any]]
 #: The columns that every result has, in addition to the requested measures.
 FLAGS = ("measured", "censored", "violated")
 
-#: The target duration of one batch of trials (a chunk), in seconds. SHORT_S applies on local
-#: threads. LONG_S applies with another executor or a journal file, because each chunk then has more
-#: overhead.
+#: A sweep runs its trials in batches, and sizes each batch to take about this many seconds. SHORT_S
+#: applies on local threads. LONG_S applies if batches go to another executor or are saved to a
+#: journal file, because each batch then has more overhead.
 SHORT_S, LONG_S = 0.04, 0.4
-#: A point (one combination of parameter values) runs its trials in batches. The first batch has
-#: FIRST_TRIALS trials. A later batch has at most GROWTH times as many as the largest so far.
+#: A sweep runs the trials of each parameter combination in batches. The first batch has
+#: FIRST_TRIALS trials. Each later batch is at most GROWTH times as large as the largest batch so
+#: far.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
 #: How many times a batch of trials is retried after its worker process has died.
@@ -44,7 +45,10 @@ POLL_S, LAST_S = 0.01, 0.06
 
 
 def _run_trial(work: Work, seed: int, trial: int) -> dict[str, Any]:
-    """Runs one trial by calling the user's function with a cluster or with a seed."""
+    """Runs one trial of a custom experiment by calling the user's function.
+
+    The function receives a new cluster if ``work.driven`` is a protocol, and otherwise a seed.
+    """
     assert work.function is not None
     cluster = None if work.driven is None else work.cluster(seed, trial)
     found = work.function(seed + trial if cluster is None else cluster, **work.parameters)
@@ -123,8 +127,8 @@ class Progress:
 
     point: Point
     first: int
-    #: The trials with numbers from `first` up to, but not including, `target` are to be run. If the
-    #: caller asked for a precision, `target` grows until the estimate is precise enough.
+    #: The end of the planned range of trial numbers, which is `range(first, target)`. If the caller
+    #: asked for a precision, `target` grows until the estimate is precise enough.
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)

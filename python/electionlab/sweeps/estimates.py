@@ -119,7 +119,7 @@ def estimate(values: Array, statistic: Statistic, *, seed: int = 0) -> Estimate:
 
 
 def _quantile(sample: Array, level: float, missing: int) -> Estimate:
-    """Estimates the quantile at ``level``. Trials without a value count as the largest."""
+    """Estimates the quantile at ``level``. A missing value (NaN) counts as infinitely large."""
     late = np.where(np.isnan(sample), np.inf, sample) if missing else sample
     ordered = np.sort(late)
     value = float(ordered[max(0, math.ceil(level * ordered.size) - 1)])
@@ -139,8 +139,8 @@ def _bootstrap(
     if known.size < 2:
         return value, math.nan, math.nan
     with warnings.catch_warnings():
-        # Silence SciPy's warning about a sample whose values are all equal. The interval then has
-        # zero width, which is correct.
+        # SciPy warns if all values in the sample are equal. Ignore that warning, because the
+        # resulting confidence interval of zero width is correct.
         warnings.simplefilter("ignore")
         interval = stats.bootstrap(
             (known,),

@@ -37,8 +37,8 @@ def simulate_failovers(
     def play(run: int) -> dict[str, float]:
         moments = random.Random(run)
         cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
-        # Restart the clients that compete for the lease at random times. Otherwise their renewals
-        # would be in phase with the lease service's periodic check for expired leases.
+        # Restart each client that competes for the lease after a random delay, so that the clients'
+        # renewals are not synchronised with the service's periodic check for expired leases.
         for node in range(1, contenders + 1):
             cluster.crash(node)
         for node in range(1, contenders + 1):

@@ -208,8 +208,10 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     if kind == "empirical":
         known = np.asarray(spec["quantiles_ms"], dtype=np.float64)
         levels = np.linspace(0.0, 1.0, known.size)
-        # If several quantiles are equal, that exact delay has a nonzero probability, so the
-        # survival function P(delay > x) jumps there. The inequality is strict.
+        # The delay distribution is given as a list of quantiles. A value that is repeated in this
+        # list (an atom) has a nonzero probability of its own, so P(delay > x) drops abruptly at
+        # that value. `least` and `at_most` are the cumulative probabilities just before and at each
+        # distinct value.
         atoms, first = np.unique(known[::-1], return_index=True)
         at_most = levels[::-1][first]
         least = levels[np.unique(known, return_index=True)[1]]
@@ -325,8 +327,9 @@ def nfd_s_quality(
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
     later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
-    # shifts[j] is the time from sending heartbeat i + j until the deadline (freshness point) of
-    # heartbeat i. It is negative if heartbeat i + j is sent after that deadline.
+    # NFD-S has a deadline (freshness point) for each heartbeat, `delta` ms after the heartbeat is
+    # sent. A later heartbeat can meet that deadline too. shifts[j] is the time that the j-th later
+    # heartbeat has for arriving, and is negative if that heartbeat is sent after the deadline.
     shifts = delta - eta * np.arange(k + 1)
 
     def u(x: Array) -> Array:
@@ -359,7 +362,7 @@ def nfd_s_quality(
 
 
 def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> float:
-    """The time without heartbeats after which the phi accrual detector reaches a threshold.
+    """How long heartbeats must be absent until the phi accrual detector reaches ``threshold``.
 
     The gaps between heartbeats are assumed to be normally distributed.
 
@@ -409,7 +412,7 @@ class Setting:
 
     @property
     def delay_ms(self) -> float:
-        """The one-way delay if it is the same for every message, and otherwise NaN."""
+        """The network's one-way delay in ms, or NaN if delays vary or messages can be lost."""
         network: Mapping[str, Any] = self.definition["config"]["network"]
         delay: Any = network.get("one_way_delay_ms", 0)
         plain_pair = isinstance(delay, (list, tuple)) and delay[0] == delay[1]

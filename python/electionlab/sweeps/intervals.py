@@ -17,8 +17,9 @@ Interval = tuple[float, float]
 
 _TAIL = (1 - CONFIDENCE) / 2
 _UNKNOWN: Interval = (math.nan, math.nan)
-# The variance between trials is unreliable if there are fewer than _FEW_EVENTS events or fewer than
-# _FEW_TRIALS trials. `of_rate` then treats the total as a Poisson count.
+# `of_rate` normally computes its confidence interval from the variance between trials. That
+# variance is unreliable with fewer than _FEW_EVENTS events or fewer than _FEW_TRIALS trials, so
+# `of_rate` then treats the total number of events as a Poisson count.
 _FEW_EVENTS = 30
 _FEW_TRIALS = 10
 
@@ -34,8 +35,8 @@ def _students_t(freedom: int) -> float:
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
     """Returns the indices of a quantile's confidence limits in a sorted sample of this size."""
-    # Compute the binomial distribution here, from the ratios of consecutive terms, so that the
-    # `advise` command works without SciPy.
+    # The indices are quantiles of a binomial distribution. Compute that distribution by hand, from
+    # the ratios of consecutive terms, because the `advise` command must work without SciPy.
     k = np.arange(size)
     logs = np.append(0.0, np.cumsum(np.log((size - k) / (k + 1) * level / (1 - level))))
     below = np.cumsum(np.exp(logs - logs.max()))
@@ -58,7 +59,10 @@ def of_share(hits: int, trials: int) -> Interval:
 
 
 def of_mean(values: npt.ArrayLike) -> Interval:
-    """Student's t confidence interval (1908) for a mean, or NaN for fewer than two values."""
+    """Returns the confidence interval of the mean of ``values``, by Student's t (1908).
+
+    Both limits are NaN if there are fewer than two values.
+    """
     known = np.asarray(values, dtype=np.float64)
     if known.size < 2:
         return _UNKNOWN

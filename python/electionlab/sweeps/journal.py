@@ -142,7 +142,10 @@ class Journal:
         return JournalError(f"save={str(self.path)!r}: {why}")
 
     def _read(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
-        """Yields each saved batch of trials, and then truncates an incomplete last record."""
+        """Yields each batch of trials that is saved in the journal file.
+
+        If the file ends with an incomplete record, that record is then removed from the file.
+        """
         if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
             raise self._refuse("is not a sweep journal")
         status = os.fstat(self._file)

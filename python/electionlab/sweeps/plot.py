@@ -97,7 +97,7 @@ def _write_about(ax: Axes, result: Sweep, title: str | None, more: str) -> None:
 
 
 def _extremes(measure: str, statistic: Any, found: Iterable[tuple[Estimate, str]]) -> str:
-    """Returns a title that says where the statistic is lowest and where it is highest."""
+    """Returns a plot title that names the settings with the lowest and the highest statistic."""
     unit = "" if statistic == "share" else split_unit(measure)[1][1:]
     what = _label(measure, statistic).removesuffix(f" ({unit})")
     known = sorted((one.value, where) for one, where in found if math.isfinite(one.value))
@@ -159,7 +159,10 @@ def _key(value: Any) -> Any:
 
 
 def _places(values: Sequence[Any]) -> tuple[list[float], list[str] | None]:
-    """Returns axis positions and tick labels. Values that are not numbers are spaced evenly."""
+    """Returns the axis positions and tick labels for the values of a swept parameter.
+
+    Numbers serve as their own positions and need no labels. Other values are spaced evenly.
+    """
     number = all(isinstance(v, (int, float)) and not isinstance(v, bool) for v in values)
     if number:
         return [float(v) for v in values], None

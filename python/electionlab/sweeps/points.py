@@ -38,9 +38,9 @@ class Work:
     options: dict[str, Any]
     config: dict[str, Any]
     experiment: dict[str, Any]
-    #: The user's function that runs each trial, or None if the C++ engine runs the trials. The
-    #: function receives a `Cluster` that runs the protocol `self.driven`. If `self.driven` is None,
-    #: the function receives a seed instead.
+    #: The user's function that runs each trial, or None if the C++ engine runs the trials. If the
+    #: field `driven` holds a protocol, the function is called with a `Cluster` of that protocol.
+    #: Otherwise the function is called with a seed.
     function: Callable[..., Any] | None = None
     parameters: dict[str, Any] = dataclasses.field(default_factory=dict)
     driven: Protocol | UserProtocol | None = None
@@ -93,10 +93,11 @@ class Point:
 
 
 def canonical(value: Any) -> Any:
-    """Normalises a setting so that equal settings have equal JSON, such as 5.0 and 5."""
+    """Normalises a setting, so that equal values (such as 5.0 and 5) give the same JSON text."""
     if isinstance(value, (str, bool)) or value is None:
         return value
-    # This branch is only a shortcut for the most common case, a dict with string keys.
+    # Handle the most common case, a dict with string keys, early. This branch exists only for
+    # speed.
     if isinstance(value, dict) and all(type(key) is str for key in value):
         return {key: canonical(value[key]) for key in sorted(value)}
     if isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
@@ -209,7 +210,10 @@ def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) ->
 def _user_protocol(
     given: UserProtocol, values: Mapping[str, Any], options: dict[str, Any]
 ) -> UserProtocol:
-    """Recreates a Python protocol if any of its constructor's arguments are swept."""
+    """Returns the user's Python protocol, rebuilt with the swept options and cluster size.
+
+    If neither is swept, ``given`` is returned unchanged.
+    """
     changes = {**options, **({"nodes": values["nodes"]} if "nodes" in values else {})}
     return given._replaced(changes) if changes else given
 
@@ -226,7 +230,11 @@ def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
 
 
 def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> OptionsByNode:
-    """Returns the option overrides of each node, including swept "options.NODE.NAME" values."""
+    """Returns the protocol options that are set for single nodes, with ``changes`` applied.
+
+    Each key of ``changes`` has the form "NODE.NAME", and comes from a swept parameter named
+    "options.NODE.NAME".
+    """
     by_node = options_by_node(options)
     for path, value in changes.items():
         node, _, name = path.partition(".")

@@ -63,10 +63,12 @@ class Sweep:
     version: str
     common_random_numbers: bool
     interrupted: bool
-    # One entry for each element of `points`. An entry lists that point's batches of trials in
-    # order, and each batch is (number of its first trial, columns of results).
+    # The results of the trials, in the batches in which the trials ran. `_chunks[i]` lists the
+    # batches of `points[i]` in order. Each batch is a pair of its first trial's number and its
+    # result columns.
     _chunks: tuple[tuple[tuple[int, Columns], ...], ...]
-    # Caches the result columns by name. A cached column holds the trials of all `points`.
+    # Maps a column's name to that column's values from all batches, joined into one array. `column`
+    # fills this cache on first use.
     _cache: dict[str, Array] = dataclasses.field(default_factory=dict)
 
     @classmethod
@@ -221,8 +223,8 @@ class Sweep:
             return _joined(parts, np.int64)
         joined = _joined([table[name] for each in self._chunks for _, table in each])
         at = 0
-        # Replace each batch's column with a view into the joined array, so that the values are not
-        # stored twice.
+        # `joined` now holds a copy of every batch's values. Replace the batches' own arrays with
+        # NumPy views into `joined`, so that the values are not stored twice.
         for each in self._chunks:
             for _, table in each:
                 size = len(table[name])
@@ -244,7 +246,7 @@ class Sweep:
     def estimate(
         self, measure: str, statistic: Statistic = "median", *, point: int = 0
     ) -> Estimate:
-        """Estimates a statistic and its 95% confidence interval for one element of `points`.
+        """Estimates a statistic and its 95% confidence interval for one parameter combination.
 
         Args:
             measure: The name of the measure.
@@ -263,7 +265,7 @@ class Sweep:
         return estimate(self.column(measure, point=point, measured=True), statistic, seed=self.seed)
 
     def estimates(self, measure: str, statistic: Statistic = "median") -> pd.DataFrame:
-        """Returns a DataFrame with each combination of swept values and its `estimate`.
+        """Returns a DataFrame that gives the statistic for each combination of swept values.
 
         Raises:
             ValueError: There is no such measure or statistic.
@@ -287,7 +289,7 @@ class Sweep:
         return pd.concat([self._swept(), pd.DataFrame(lines)], axis=1)
 
     def ecdf(self, measure: str, *, point: int = 0) -> tuple[Array, Array]:
-        """The empirical distribution function of a measure, for one element of `points`.
+        """Returns a measure's empirical distribution function for one parameter combination.
 
         Returns:
             The distinct values in ascending order, and the fraction of trials at or below each. The
@@ -416,7 +418,9 @@ class Sweep:
 
     @classmethod
     def read_parquet(cls, path: str | os.PathLike[str]) -> Sweep:
-        """Reads a file from `to_parquet`. Swept values that are not plain data become strings.
+        """Loads a sweep result from a Parquet file that `to_parquet` wrote.
+
+        Swept values that were not plain data are loaded as strings.
 
         Raises:
             ValueError: The file is damaged or is not a sweep result.

@@ -35,7 +35,8 @@ from electionlab.sweeps.result import Sweep
 if TYPE_CHECKING:
     import os
 
-#: The default limit on how often the stopping rule `Precision` doubles the number of trials.
+#: A sweep with the stopping rule `Precision` doubles its number of trials until the estimate is
+#: precise enough. By default, the sweep doubles that number at most this many times.
 MAX_DOUBLINGS = 10
 
 
@@ -333,7 +334,9 @@ class _Run:
         return sum(size_of(columns) for _, columns in self.kept(state))
 
     def _enough(self, state: Progress) -> bool:
-        """Returns whether ``state`` has enough trials. Call it after its planned trials finish.
+        """Returns whether the parameter combination that ``state`` tracks needs no more trials.
+
+        Call this method after the planned trials have finished.
 
         If the estimate is not yet precise enough, this doubles the planned number of trials.
         """
@@ -401,7 +404,7 @@ class _Run:
             waiting.append(state)
 
     def _drain(self) -> None:
-        """After Ctrl-C, collects trials that finish within `LAST_S` and abandons the rest."""
+        """Stops the sweep after Ctrl-C, but keeps the trials that finish within `LAST_S`."""
         self._runner.stop()
         end = time.monotonic() + LAST_S
         while self._runner.busy and time.monotonic() < end:

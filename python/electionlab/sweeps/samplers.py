@@ -89,7 +89,7 @@ def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
 
 @explained
 def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
-    """Combines the first values of all parameters, then the second values, and so on.
+    """Builds parameter combinations by pairing the lists of values element-wise, like `zip`.
 
     Args:
         over: A list of values for each parameter name. All lists must have the same length.

@@ -149,8 +149,9 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
 
     def decorate(play: Callable[[int, int], Findings]) -> Case:
-        # Pickle finds a function by its qualified name. After decoration, that name refers to the
-        # `Case` object, so append ".play" to make the name refer to the function again.
+        # The decorator replaces the function with a `Case` of the same name. Pickle looks a
+        # function up by its qualified name, and would find the `Case` instead. So rename the
+        # function to "NAME.play", the attribute of the `Case` that holds it.
         play.__qualname__ += ".play"
         return Case(
             name=name, title=title, kind=kind, question=question, story=story, play=play,
@@ -188,7 +189,10 @@ def median(values: npt.ArrayLike) -> float:
 def measure(
     seed: int, runs: int, play: Callable[..., T], read: Callable[[T], Mapping[str, Any]], **how: Any
 ) -> Columns:
-    """Calls ``play(seed=..., **how)`` for consecutive seeds, and collects what `read` returns."""
+    """Runs the simulation ``play`` with ``runs`` consecutive seeds, and returns the measurements.
+
+    ``read`` extracts the measurements from each run. ``how`` holds further arguments for ``play``.
+    """
     return for_each_seed(lambda number: read(play(seed=number, **how)), runs, seed=seed)
 
 

@@ -169,8 +169,8 @@ def _partially_connected(
     return cluster
 
 
-#: The maximum number of runs per median in the case studies of partial connectivity. The limit is
-#: low because each run simulates ten seconds.
+#: The case studies of partially connected networks compute each median from at most this many runs.
+#: The limit is low because each run simulates ten seconds.
 _MAX_RUNS = 10
 
 
@@ -362,8 +362,8 @@ def _play_paused(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
-        # For the example run, use the first seed with which the leader is paused in the middle of a
-        # job.
+        # The example run should show a stale write, which needs the pause to hit the leader in the
+        # middle of a job. `_mid_job` finds a seed for which that happens.
         clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
         facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
@@ -401,7 +401,7 @@ def _mid_job(name: str, seed: int) -> int:
 
 
 def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
-    """Runs the lease protocol with a slow clock on the holder and a fast one on the manager.
+    """Runs the lease protocol with a slow clock at the lease holder and a fast one at the manager.
 
     The link between the two is cut after 3.5 s. The clocks drift by ``ppm``, and the holder allows
     for a drift of ``believed_ppm``.
@@ -571,7 +571,7 @@ def _two_in_one_term(cluster: Cluster) -> bool:
 
 
 def _lost_votes(seed: int) -> int:
-    """Finds a seed with which a voter's lost disk leads to two leaders in one term.
+    """Finds a seed for which Raft elects two leaders in one term, as a voter has lost its disk.
 
     The search starts at `seed`, and returns `seed` itself if it finds none.
     """

@@ -222,7 +222,11 @@ class _Brokers:
                 spans.append((now if spans else 0.0, now, who))
 
     def _control(self) -> None:
-        """Lets the controller drop dead and lagging replicas, and appoint partition leaders."""
+        """Does the Kafka controller's work for every partition.
+
+        The controller removes dead and lagging replicas from the in-sync set, and appoints a new
+        partition leader where one is needed.
+        """
         if self.sessions != self.up:
             service = self.cluster.node(self.cluster.actors).disk["service"]
             self.sessions = {session["client"] for session in service["sessions"]}
@@ -534,7 +538,10 @@ def _raft_for(leader: int) -> Protocol:
 
 
 def _group(leader: int, groups: int, seed: int) -> Cluster:
-    """Runs one of ``groups`` Raft groups for two seconds. Each group gets an equal load."""
+    """Simulates one Raft group for two seconds, under its share of the total write load.
+
+    The load is split equally among ``groups`` groups.
+    """
     resource = Resource(work_ms=5.0, work_interval_ms=25.0 * groups - 5.0)
     cluster = Cluster(_raft_for(leader), seed=seed, initial_leader=leader, resource=resource)
     cluster.run(until=2_000.0)

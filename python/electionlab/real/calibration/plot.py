@@ -57,7 +57,7 @@ def plot_calibration(
 
 @sizes.sized
 def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Plots how long leases lasted after their last renewal, as measured and as predicted.
+    """Plots the measured and the predicted time from a lease's last renewal to its expiry.
 
     Args:
         result: A calibration that has a formula.

@@ -122,10 +122,12 @@ class Calibration:
 
     @property
     def limit(self) -> float:
-        """The Kolmogorov-Smirnov distance that a correct model stays below in 95% of cases.
+        """The largest Kolmogorov-Smirnov distance from the real downtimes that chance can explain.
 
-        It is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because there are
-        so many simulated runs that their distribution is effectively known.
+        A correct model stays below this distance in 95% of cases.
+
+        The limit is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because
+        there are so many simulated runs that their distribution is effectively known.
         """
         return 1.36 / float(np.sqrt(len(self.real_ms)))
 
@@ -249,5 +251,8 @@ def _distance(one: Floats, other: Floats) -> float:
 
 
 def share_above_one(epochs: tuple[int, ...]) -> float:
-    """The share of elections that raised the epoch by more than one, or NaN without elections."""
+    """Returns the fraction of failovers in which the epoch (term) rose by more than one.
+
+    ``epochs`` has the rise in each failover. The result is NaN if ``epochs`` is empty.
+    """
     return float(np.mean(np.array(epochs) > 1)) if epochs else float("nan")

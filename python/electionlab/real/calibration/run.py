@@ -140,7 +140,9 @@ def measure_etcd(
 
 
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates an etcd cluster with the settings in ``measured``, and compares the downtimes.
+    """Compares the measured downtimes of a real etcd cluster with simulated ones.
+
+    The simulation uses the settings in ``measured``.
 
     In etcd, a follower's timeout is T to 2T - 1 ticks, where a tick is one heartbeat interval. A
     follower that recently heard from a leader refuses to vote, and it also counts that period in
@@ -189,7 +191,9 @@ def measure_zookeeper(
 
 
 def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates ZooKeeper with the settings in ``measured``, and compares the downtimes.
+    """Compares the measured downtimes of a real ZooKeeper ensemble with simulated ones.
+
+    The simulation uses the settings in ``measured``.
 
     In the naive model, a crashed leader is replaced instantly, and a paused leader is replaced
     after syncLimit ticks.
@@ -235,7 +239,9 @@ def measure_etcd_lease(
 
 
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the lease election in ``measured``, and compares the downtimes.
+    """Compares the measured downtimes of an election through etcd's leases with simulated ones.
+
+    The simulation uses the settings in ``measured``.
 
     A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
     half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
@@ -282,7 +288,10 @@ def measure_zk_session(
 
 
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates the session-based election in ``measured``, and compares the downtimes.
+    """Compares the measured downtimes of an election through ZooKeeper with simulated ones.
+
+    The clients hold leadership through their ZooKeeper sessions. The simulation uses the settings
+    in ``measured``.
 
     A session expires at the first server tick after one timeout of silence. The client library
     kazoo draws a jitter of 10 to 400 ms, and pings after max(timeout / 3 - jitter, jitter). The

@@ -71,14 +71,16 @@ class Gateway:
     def _headers(self) -> dict[str, str]:
         user, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
         if user and not self._token:
-            # Set the token to the placeholder "-" while authenticating. `self.call` comes back to
-            # this method, and would otherwise try to authenticate again, without end.
+            # The authentication request below goes through `self.call`, which calls this method
+            # again. Set the token to the placeholder "-" first, so that the nested call does not
+            # start another authentication and recurse forever.
             self._token, token = "-", ""
             try:
                 answer = self.call("auth/authenticate", {"name": user, "password": password})
                 token = str(answer["token"])
             finally:
-                # If authentication failed, the token is empty, so the next call tries again.
+                # Replace the placeholder "-". If authentication failed, `token` is still empty, so
+                # the next request tries to authenticate again.
                 self._token = token
         return {"Authorization": self._token} if self._token not in ("", "-") else {}
 
@@ -118,7 +120,8 @@ class Gateway:
                 if response.status == 401 and headers:
                     raise _TokenExpiredError(problem)
                 if response.status in (400, 401, 403, 404):
-                    # Do not try the other endpoints, because they would refuse this request too.
+                    # These statuses mean that the request itself is at fault, so do not send it to
+                    # the other endpoints.
                     break
             except _TokenExpiredError:
                 raise

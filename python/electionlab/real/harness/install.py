@@ -42,7 +42,7 @@ def zookeeper_folder() -> Path:
 
 
 def zookeeper() -> Path:
-    """Downloads ZooKeeper and its dependencies to the user's cache, unless they are there.
+    """Downloads ZooKeeper and its dependencies to the user's cache, unless already cached.
 
     Returns:
         The folder of the jars.

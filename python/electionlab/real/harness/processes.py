@@ -106,8 +106,9 @@ class Processes:
         ports: list[int] = []
         while len(ports) < count:
             address = ("127.0.0.1", 20_000 + secrets.randbelow(12_000))
-            # Reserve the port number by keeping the UDP port bound. Other `Processes` objects then
-            # skip this number, while the TCP port stays free for the server.
+            # Bind the UDP port with this number and keep it bound, as a lock on the number. Other
+            # `Processes` objects cannot bind that UDP port, so they skip the number. The TCP port
+            # is only tested and then released, so that the server can use it.
             with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
                 try:
                     udp.bind(address)
@@ -156,8 +157,9 @@ class Processes:
             try:
                 self._supervisor.wait()
             except BaseException:
-                # Ctrl-C may have interrupted the wait. The supervisor process still cleans up and
-                # exits on its own, so do not wait again. poll() reaps it if it has already exited.
+                # If Ctrl-C interrupts the wait, do not wait again, because the supervisor process
+                # finishes the cleanup on its own. poll() reaps the supervisor if it has already
+                # exited.
                 self._supervisor.poll()
                 raise
             finally:

@@ -29,9 +29,9 @@ _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
 
 def _inode(port: int, to_port: int) -> str:
     """Returns the inode of the loopback socket from ``port`` to ``to_port``, or "" if none."""
-    # First try to ask the kernel for just this socket (see sock_diag(7)). The fallback reads all of
-    # /proc/net/tcp, which is slow. With the fallback, a member that keeps reconnecting delays all
-    # other traffic.
+    # First ask the kernel for just this one socket (see sock_diag(7)). Reading /proc/net/tcp is
+    # only the fallback, because it is slow and blocks the proxy. A member that keeps reconnecting
+    # would then delay the traffic of all other members.
     with (
         contextlib.suppress(OSError, AttributeError),
         socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
@@ -176,10 +176,13 @@ class Proxy:
             writer.write_eof()
 
     def redirect(self, data: bytes) -> bytes:
-        """Replaces the sender's port in a ZooKeeper election message with its proxy port.
+        """Rewrites a ZooKeeper election message, so that the receiver calls back through the proxy.
 
-        Otherwise the receiver would connect back to the sender directly, and votes could cross a
-        link that is cut.
+        The message holds the sender's port, and this method replaces it with the proxy's port for
+        that sender.
+
+        Without this change, the receiver would connect back to the sender directly, and votes could
+        cross a link that is cut.
         """
         if match := _CALL_BACK.match(data):
             for ends in self.listen:

@@ -33,8 +33,8 @@ _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 #: The fields that are read from the kernel's struct seccomp_notif: the notification id, the calling
 #: thread's id, and the system call's first argument (the file descriptor).
 _NOTIFICATION = struct.Struct("=QI20xQ40x")
-#: The supervisor rereads the file with the fsync delay at this interval, in seconds. A new delay
-#: thus also applies to fsync calls that are already waiting.
+#: How often the process that delays fsync calls rereads the delay from its file, in seconds.
+#: Because of this rereading, a new delay also applies to calls that are already waiting.
 _POLL_S = 0.02
 
 
@@ -116,7 +116,7 @@ def _supervise(listener: int, lifeline: int, delay_file: Path, suffix: str) -> N
 
 
 def main() -> None:
-    """Forks the process that delays syncs, and then replaces this process with the program."""
+    """Forks a helper process that delays fsync calls, and then execs the program given in argv."""
     delay_file, suffix, *argv = sys.argv[1:]
     listener = _intercept_syncs()
     lifeline, held = os.pipe()
@@ -125,8 +125,8 @@ def main() -> None:
         _supervise(listener, lifeline, Path(delay_file), suffix)
         return
     os.set_inheritable(held, True)
-    # Restore the default action for SIGPIPE. Python ignores that signal, and the executed program
-    # would inherit this setting.
+    # Python ignores SIGPIPE, and a program started with exec inherits ignored signals. So restore
+    # the default action for SIGPIPE before starting the program.
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     os.execvp(argv[0], argv)
 

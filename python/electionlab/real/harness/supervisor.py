@@ -46,7 +46,9 @@ class Supervisor:
         """
         if self._prctl is not None:
             self._prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        # If the supervisor died before the prctl call, no signal will come, so exit now.
+        # The prctl call makes the kernel kill this child when the supervisor dies, but only if the
+        # supervisor is still alive at the call. A parent id of 1 means that the supervisor has
+        # already died, so exit now.
         if os.getppid() == 1:
             os._exit(1)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

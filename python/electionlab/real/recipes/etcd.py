@@ -102,12 +102,14 @@ class EtcdElection:
             if stop.is_set():
                 return
             granted_s = int(answer["result"].get("TTL", 0))
-            # Step 2: read the reply, because the call succeeds even if the lease has expired.
+            # Check the TTL in the reply, because etcd reports success even when asked to renew an
+            # expired lease (step 2 in the module docstring).
             if granted_s <= 0:
                 self._deadline = 0.0
                 return
-            # Step 3: count the lease's TTL from when the renewal was sent. The servers start
-            # counting later, so the local deadline passes before the lease expires.
+            # Count the lease's TTL from when the renewal was sent (step 3 in the module docstring).
+            # The servers count from when they received the renewal, so this client's deadline
+            # passes before the lease really expires.
             self._deadline = sent + granted_s
             pause_s = granted_s / 3
 
@@ -129,8 +131,9 @@ class EtcdElection:
             self._open_session()
         self._key = f"{self.prefix}{int(self._lease):x}"
         put = {"key": to_json(self._key), "value": to_json(self.name), "lease": self._lease}
-        # Step 1: put the key only if it is absent. A retry then finds the key from the first
-        # attempt, and keeps its place in the queue.
+        # Put our key only if it is absent (step 1 in the module docstring). If an earlier attempt
+        # has already created the key, this contender thus keeps its place in the queue for
+        # leadership.
         answer = self.gateway.call(
             "kv/txn",
             {
@@ -179,8 +182,8 @@ class EtcdElection:
             "kv/txn",
             {"compare": [self._created(self.token)], "success": [{"request_range": query}]},
         )
-        # Step 4: the transaction also checks that our own key still exists. If the key is gone,
-        # this contender has dropped out of the election.
+        # The transaction fails if our own key no longer exists. This contender has then dropped out
+        # of the election (step 4 in the module docstring).
         if not answer.get("succeeded"):
             self._deadline = 0.0
             raise SessionLostError
@@ -199,7 +202,10 @@ class EtcdElection:
                     return
 
     def resign(self) -> None:
-        """Steps down by deleting our key, so that the next contender need not wait (step 5)."""
+        """Steps down by deleting our key, so that the next contender can lead immediately.
+
+        This is step 5 in the module docstring.
+        """
         self._wins = False
         with contextlib.suppress(GatewayError):
             delete = {"request_delete_range": {"key": to_json(self._key)}}

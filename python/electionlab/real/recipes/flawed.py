@@ -65,7 +65,10 @@ class UnconditionalPut(_OneKey):
     """
 
     def campaign(self) -> int:
-        """Writes this contender's name to the key, and leads once it reads that name back."""
+        """Writes this contender's name to the election key, and waits to read that name back.
+
+        The contender then considers itself leader.
+        """
         key, lease = self.key, self._renewed_lease()
         body = {"key": key, "value": to_json(self.name), "lease": lease}
         self.gateway.call("kv/put", body)
@@ -83,10 +86,11 @@ class UnconditionalPut(_OneKey):
 
 
 class UnreadRenewal(_OneKey):
-    """A flawed election that wins correctly, but ignores the replies to its lease renewals.
+    """A flawed etcd election that acquires leadership correctly, but never notices losing it.
 
-    The contender therefore keeps leading after its lease has expired. etcd answers with status 200
-    even if the lease has expired, and only the missing TTL in the reply shows the expiry.
+    The contender ignores the replies to its lease renewals, so it keeps leading after its lease has
+    expired. etcd answers with status 200 even if the lease has expired, and only the missing TTL in
+    the reply shows the expiry.
     """
 
     def campaign(self) -> int:
@@ -130,8 +134,9 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
                     self._wins = True
                     return self.token
                 self._changed.clear()
-                # This sleep stands for any delay, such as logging or a busy machine. The preceding
-                # znode can be deleted during the delay.
+                # Sleep to provoke the bug. If the preceding znode is deleted during this sleep, the
+                # watch below never fires. In real code, logging or a busy machine can cause the
+                # same delay.
                 time.sleep(0.5)
                 self.client.exists(f"{self.path}/{names[position - 1]}", watch=self._on_event)
                 self._changed.wait()

@@ -44,8 +44,9 @@ class KazooElection(ZooKeeperElection):
         self._wins = False
         try:
             self._start()
-            # Release the lock from any earlier attempt. A session can survive a lost connection
-            # (SUSPENDED), so the old lock may still be held and would block the new one.
+            # If an earlier campaign ended with a lost connection (SUSPENDED), its session may have
+            # survived and may still hold the lock. Release that lock first, because it would block
+            # the new attempt.
             if self._lock is not None:
                 self._lock.release()
             self._lock = self.client.Lock(self.path, self.name)

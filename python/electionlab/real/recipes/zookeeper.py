@@ -67,7 +67,8 @@ class ZooKeeperElection:
         If the process pauses, the answer may be stale by the time it is used. So each write must
         also carry the fencing token.
         """
-        # Point 4: stop acting while disconnected, because another contender may already lead.
+        # A disconnected client must not act as leader, because another contender may already lead
+        # (point 4 in the module docstring).
         return self._wins and self.client.state == KazooState.CONNECTED
 
     def _on_state(self, state: str) -> None:
@@ -95,9 +96,11 @@ class ZooKeeperElection:
                 self._create()
             while True:
                 self._changed.clear()
-                # Point 2: sort by sequence number, because the names start with a random prefix.
+                # Sort the znodes by sequence number and not by name, because each name starts with
+                # a random prefix (point 2 in the module docstring).
                 names = sorted(self.client.get_children(self.path), key=_number)
-                # Point 5: if our own znode is gone, this contender has dropped out of the election.
+                # If our own znode is gone, this contender has dropped out of the election (point 5
+                # in the module docstring).
                 if self._own not in names:
                     self._own = ""
                     raise SessionLostError
@@ -106,8 +109,8 @@ class ZooKeeperElection:
                     break
                 before = f"{self.path}/{names[position - 1]}"
                 if self.client.exists(before, watch=self._on_event) is None:
-                    # Point 3: the znode before ours has just been deleted, so list the znodes
-                    # again.
+                    # The znode before ours was deleted before we could watch it, so list the znodes
+                    # again (point 3 in the module docstring).
                     continue
                 self._changed.wait()
                 self._wait_connected()
@@ -133,8 +136,8 @@ class ZooKeeperElection:
             )
             self._own = created.rsplit("/", 1)[1]
         except ConnectionLoss:
-            # Point 1: the create may have succeeded although its reply was lost, so look for a
-            # znode with our unique prefix.
+            # The server may have created our znode before the connection was lost, so look for a
+            # znode with our unique prefix (point 1 in the module docstring).
             self._wait_connected()
             mine = [n for n in self.client.get_children(self.path) if n.startswith(mark)]
             if not mine:
@@ -152,7 +155,10 @@ class ZooKeeperElection:
             self._changed.wait(0.1)
 
     def resign(self) -> None:
-        """Steps down by deleting our znode, so that the next contender need not wait (point 6)."""
+        """Steps down by deleting our znode, so that the next contender can lead immediately.
+
+        This is point 6 in the module docstring.
+        """
         self._wins = False
         own, self._own = self._own, ""
         with contextlib.suppress(NoNodeError, ConnectionLoss, SessionExpiredError):

@@ -120,8 +120,9 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
     downtime_ms = cluster.now - crashed
-    # If the cluster has already agreed, only handle the remaining events of this instant. Otherwise
-    # run a little longer, so that the messages in flight arrive.
+    # If the run above waited for agreement, the failover is over, so handle only the remaining
+    # events of this instant. If the run stopped as soon as a leader was elected, continue for ten
+    # message delays, so that the messages in flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
@@ -184,7 +185,10 @@ def _sent(
 def first_messages(
     subject: Subject, nodes: int, patience_ms: float, options: Mapping[str, Any], seed: int
 ) -> dict[str, float]:
-    """Counts the messages from a cold start until all nodes agree, or gives NaN on a timeout."""
+    """Counts the messages that a new cluster sends until all its nodes agree on a leader.
+
+    The count is NaN if the nodes do not agree within ``patience_ms``.
+    """
     protocol = subject.make(nodes, seed, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
     if not cluster.run_until_leader(patience_ms, agreed=True):
@@ -193,7 +197,9 @@ def first_messages(
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:
-    """Returns orders of node ids that are a (nearly) worst case for some ring algorithm.
+    """Returns ways to arrange node ids on a ring that make ring elections send many messages.
+
+    Each order is the worst case, or nearly the worst case, for some ring algorithm.
 
     In descending order, every id travels as far as possible (Chang and Roberts). In bit-reversed
     order, each round eliminates only half of the remaining candidates (Franklin, Peterson,
@@ -221,8 +227,9 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-# A growth function counts as a close fit if its squared error is at most this many times the error
-# of the best fit. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
+# Several growth functions, such as n and n log n, are fitted to the measured costs. A function
+# counts as nearly as good as the best one if its squared error is at most this many times the best
+# one's. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
 _CLOSE = 3.0
 
 
@@ -257,7 +264,9 @@ class Growth(NamedTuple):
 
 
 def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
-    """Finds how a cost grows with n, by fitting a * f(n) + b with least squares for each f.
+    """Finds the growth order of a cost, such as n or n log n, from measurements at sizes n.
+
+    It fits a * f(n) + b by least squares for each function f in `ORDERS`.
 
     Args:
         sizes: Cluster sizes n, three or more.

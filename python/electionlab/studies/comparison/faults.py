@@ -125,7 +125,11 @@ def _drift(given: FaultContext) -> dict[str, Any]:
 
 
 def _within(given: FaultContext, name: str) -> tuple[random.Random, float, int]:
-    """Returns a random generator, a random time during the election, and a random member."""
+    """Draws the time and the target of a fault in a protocol that elects only once.
+
+    Returns the random generator, a time in ms within the election's usual duration, and a member's
+    number.
+    """
     draw = given.stream(name)
     return draw, draw.uniform(0, given.timeout_ms), draw.randint(1, given.members)
 
@@ -198,7 +202,10 @@ FAULTS: dict[str, FaultClass] = {
 
 
 def hour(given: FaultContext) -> dict[str, Any]:
-    """Returns `Cluster` arguments that mix rare crashes, pauses, partitions and losses."""
+    """Returns the `Cluster` arguments for the faults of a simulated hour of operation.
+
+    The faults are a mix of rare crashes, pauses, partitions and message losses.
+    """
     return {
         "actions": [
             again(actions.crash("random"), given, every=100, lasts=10),

@@ -30,7 +30,9 @@ _DARK, _PALE = "#0072B2", "#8CCBF0"
 def plot_comparison(
     result: Comparison, *, ax: Sequence[Axes] | None = None, size: Size | None = None
 ) -> tuple[Axes, Axes, Axes]:
-    """Draws `plot_guarantees`, `plot_downtimes` and `plot_costs` one below the other.
+    """Draws three panels that compare the protocols' split brain, downtime and message cost.
+
+    The panels are those of `plot_guarantees`, `plot_downtimes` and `plot_costs`.
 
     Args:
         result: The result of `electionlab.compare`.

@@ -218,7 +218,10 @@ class Comparison:
         return ""
 
     def _failed(self, protocol: str) -> str:
-        """Reports how many elections and failovers timed out, although no other fault occurred."""
+        """Returns a text that counts the protocol's elections and failovers that timed out.
+
+        Only the runs without faults (apart from the leader's crash) are counted.
+        """
         measures = ["first_messages"] + ["failover_messages"] * self.fails_over(protocol)
         failed = [
             f"{one.failed} of {one.runs + one.failed} {words}"
@@ -228,7 +231,7 @@ class Comparison:
         return ", ".join(failed)
 
     def familiar(self) -> pd.DataFrame:
-        """Returns the protocols' usual ratings in lecture notes next to the measured values.
+        """Returns a table that compares the protocols' textbook ratings with the measured values.
 
         Cost is the number of messages per failover. Consistency is the share of the time with two
         leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
@@ -302,7 +305,7 @@ def _percent(one: Measurement) -> str:
 
 
 def share_text(share: float) -> str:
-    """Formats a share as a percentage. Only exactly 0 and 1 are shown as 0 and 100."""
+    """Formats a fraction as a percentage, without ever rounding it to 0 or to 100."""
     if 0 < share < 0.0001:
         return "< 0.01"
     if 0.9999 < share < 1:

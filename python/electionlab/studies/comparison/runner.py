@@ -33,8 +33,8 @@ SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
 LARGE_SIZES = (50, 100)
 #: The number of progress bar steps per protocol.
 STEPS = 2 + len(FAULTS)
-#: The comparison counts stale writes under these faults. A write is stale if its leader has already
-#: been replaced.
+#: The kinds of faults under which the comparison counts stale writes. A stale write comes from a
+#: leader that has already been replaced.
 PAUSES = ("pause", "partition")
 
 _HOUR_MS = 3_600_000.0
@@ -133,7 +133,7 @@ class ProtocolBenchmark:
         self._plan.step()
 
     def _second_cost(self) -> Growth | None:
-        """Measures how the message count grows in a special case, if the protocol has one.
+        """Measures how the message count grows with the cluster size in a protocol's special case.
 
         The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
         """
@@ -180,7 +180,10 @@ class ProtocolBenchmark:
         plan.step()
 
     def _endings(self) -> None:
-        """Measures the outcomes of a protocol that elects only once, under each kind of fault."""
+        """Measures how many leaders remain after each kind of fault, for a one-shot protocol.
+
+        A one-shot protocol holds a single election and never replaces its leader.
+        """
         plan, subject = self._plan, self.subject
         asked = ("first_ms_p50", plan.nodes)
         (median_ms,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)

@@ -67,7 +67,9 @@ def trial(
     patience_ms: float,
     seed: int,
 ) -> dict[str, float]:
-    """Runs with faults until `end_ms`, repairs them, and waits up to `patience_ms` for agreement.
+    """Runs a cluster under faults, and then measures how the cluster recovers.
+
+    The faults are repaired at `end_ms`. The nodes then have `patience_ms` to agree on a leader.
 
     Returns:
         The measures of the run. ``two_share``, ``agreed_share`` and ``led_share`` are the shares of
@@ -120,7 +122,9 @@ def _jain(counts: Sequence[float]) -> float:
 
 
 def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Estimate]:
-    """Computes estimates from the runs in ``found``, keyed by (requirement, measure).
+    """Summarises a protocol's runs under faults as statistics with confidence intervals.
+
+    ``found`` has the measures of each run. The result's keys are (requirement, measure).
 
     Each run lasted ``hours`` hours.
     """
@@ -318,7 +322,10 @@ def requirements(
 
 
 def _merged(own: Mapping[str, Any], fault_arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Merges the caller's `Cluster` arguments with a fault's. The fault's arguments win."""
+    """Merges the caller's `Cluster` arguments (``own``) with those that set up a fault.
+
+    If both set the same argument, the fault's value is used.
+    """
     arguments = dict(fault_arguments)
     if "machine" in own and "machine" in arguments:
         said = {

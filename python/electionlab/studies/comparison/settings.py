@@ -16,8 +16,8 @@ from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 #: The range of one-way message delays in every comparison, in ms.
 DELAY_MS = (5.0, 10.0)
-#: The default time after which a silent leader is suspected, in ms. Kubernetes and etcd round their
-#: leases to whole seconds. The default is several seconds long so that this rounding does not
+#: The default time in ms after which nodes suspect a silent leader. The default is several seconds
+#: long because Kubernetes and etcd round their leases to whole seconds, and that rounding must not
 #: dominate the results.
 TIMEOUT_MS = 5000.0
 #: The default cluster size.
@@ -70,9 +70,9 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 }
 
 
-# The comparison uses these options to switch off polling while it counts a failover's messages.
-# Otherwise a routine poll that is already in flight could discover the new leader, and the count
-# would be too low.
+# For each protocol whose nodes poll for the leader, the options that switch polling off. The
+# comparison counts a failover's messages with these options, because a routine poll that is already
+# in flight can discover the new leader and so make the failover look too cheap.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
 # These ring algorithms run on FIFO links, because their papers assume that messages arrive in
 # order.

@@ -100,7 +100,10 @@ def draw_detector_curve(
 
 
 def _lowest(curve: DetectorCurve) -> float:
-    """Returns the bottom of the y axis: the lowest positive false alarm rate or upper limit."""
+    """Returns the smallest positive false alarm rate in the plot, from which the y axis is scaled.
+
+    The upper confidence limits of the rates count too.
+    """
     rates = curve.figures[["mistakes_per_s", "mistakes_high_per_s"]].to_numpy()
     return float(rates[rates > 0].min())
 

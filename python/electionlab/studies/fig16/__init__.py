@@ -48,8 +48,8 @@ BOTTOM: tuple[str, ...] = ("12-24", "25-50", "50-100", "100-200", "150-300")
 #: is listed only once.
 CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP))
 
-#: A trial is abandoned after this time without a leader. The limit is high because the Raft paper's
-#: slowest election, with timeouts of 150-150 ms, took 528 s.
+#: A trial is abandoned if the cluster has had no leader for this many ms. The limit is high because
+#: the slowest election in the Raft paper took 528 s (with the timeout range 150-150 ms).
 HORIZON_MS = 700_000.0
 #: The last entry in each of the five servers' logs, as (term, index). The leader, which will crash,
 #: and two followers have all entries. The other two followers lack one entry, so the up-to-date
@@ -91,8 +91,9 @@ FITTED = Model(
     clock_drift_ppm=(-55.0, 55.0),
     timeout_policy="rounded",
 )
-#: A timing model with constant delays. bench/accuracy/fig16_scan.py chose the delays that best fit
-#: the Raft paper's Figure 16. Timeouts are not rounded, because the paper describes no rounding.
+#: A timing model with constant delays. The script bench/accuracy/fig16_scan.py found that these
+#: delays best reproduce the Raft paper's Figure 16. This model does not round election timeouts to
+#: whole milliseconds, because the paper mentions no rounding.
 CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
 #: A model with constant latencies, and with timeouts rounded to whole milliseconds.
 CONSTANT_WHOLE_MS = Model(
@@ -131,9 +132,10 @@ class Published:
 
     @property
     def ks_limit(self) -> float:
-        """The Kolmogorov-Smirnov distance that sampling noise alone exceeds in 5 % of cases.
+        """The largest Kolmogorov-Smirnov distance from this curve that sampling noise can explain.
 
-        It depends on the number of trials that the authors ran.
+        Noise alone exceeds this distance in only 5 % of cases. The distance depends on the number
+        of trials that the Raft authors ran.
         """
         return 1.36 / math.sqrt(self.trials)
 
@@ -263,8 +265,8 @@ def run(
         }),
         [{"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
          for low, high in ranges.values()],
-        # The script that the Raft authors used makes all servers receive a heartbeat at the same
-        # instant before the crash. after_heartbeats=0 reproduces that.
+        # In the Raft authors' experiment, all servers received a heartbeat at the same instant
+        # before the leader crashed. after_heartbeats=0 reproduces that synchronised start.
         experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
         network=Network(one_way_delay_ms=model.one_way_delay_ms),
         machine=Machine(

@@ -28,16 +28,18 @@ class _Draw:
     """Draws the random times and nodes of one fault schedule."""
 
     def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
-        # The text "storm" is part of the random seed, so changing it would change every fault
-        # schedule.
+        # Do not reword "storm". The word is part of the random generator's seed, so it determines
+        # every fault schedule.
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Never send the command DeleteLease, because deleting a Kubernetes lease resets the lease's
-        # count of leader changes. See docs/protocols/kubernetes_lease.md.
+        # Leave out the command DeleteLease. Deleting a Kubernetes lease resets its count of leader
+        # changes to 0, and the protocol's guarantees assume that this count only grows. See
+        # docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
-        # The fault "early timer" must leave these timers alone. For example, Raft's timer "written"
+        # The fault "early timer" fires a node's timer before it is due. Some timers are exempt,
+        # because firing them early is not a realistic fault. For example, Raft's timer "written"
         # marks the end of a disk write, so firing it early would report unwritten data as durable.
         exempt = {"written", *about.get("peer_timers", ())}
         self.timers = [name for name in timers if name not in exempt]
@@ -93,8 +95,8 @@ def _cut(draw: _Draw) -> FaultAndRepair:
 def _isolate(draw: _Draw) -> FaultAndRepair:
     alone = draw.node()
     ends = [[alone], [node for node in draw.actors if node != alone]]
-    # The cut below may be one-way. Shuffling its two ends makes it random whether the cut then
-    # blocks the node's outgoing or its incoming links.
+    # A one-way cut blocks the messages from `ends[0]` to `ends[1]`. Shuffle `ends`, so that such a
+    # cut is equally likely to block the chosen node's outgoing or incoming messages.
     draw.random.shuffle(ends)
     both = draw.random.random() < 0.5
     return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
@@ -186,9 +188,9 @@ KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
 }
 
 
-#: The protocols whose nodes lose all state in a crash and recover it from a majority. A fault
-#: schedule for such a protocol crashes only one node at a time. The schedule also leaves out faults
-#: that could keep that node from recovering.
+#: The protocols that store nothing on disk. A crashed node of such a protocol must recover its
+#: state from a majority of the nodes. A fault schedule for these protocols therefore crashes only
+#: one node at a time, and leaves out the faults that could block the recovery.
 DISKLESS = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
@@ -237,8 +239,8 @@ def fault_schedule(
             found.append((now + draw.lasting(), undo))
         if diskless and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
-    # Add one last fault and schedule no repair for it. That fault lasts until `final_repairs`
-    # repairs everything, so recovery from that final repair is tested too.
+    # Add one more fault near the end, without a repair of its own. This fault is still active when
+    # `final_repairs` repairs everything, so the run also tests recovery from that last repair.
     if chosen and not diskless:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
@@ -256,7 +258,7 @@ def restores(action: Action) -> bool:
 
 
 def delays_messages(fault: Action) -> bool:
-    """Whether a message that this fault delays can still be in flight after the repair."""
+    """Whether a fault can delay messages so much that they arrive after the fault is repaired."""
     link = fault.get("link", {})
     slow = link.get("one_way_delay_ms", [*_HEALTHY_DELAY_MS]) != [*_HEALTHY_DELAY_MS]
     return fault["action"] in ("set_disk", "slow") or slow or link.get("reorder_probability", 0) > 0

@@ -1,4 +1,6 @@
-"""Lists how quickly each protocol must recover from faults, and which faults are exempt.
+"""The time within which each protocol must recover from faults in a soak test.
+
+The module also lists the faults that each protocol need not tolerate.
 
 docs/validation/soak.md explains how each bound follows from the protocol's options.
 """
@@ -119,8 +121,9 @@ def _swim(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _omega(o: Options, n: int, faults_ms: float) -> float:
-    # The Omega detector adds s to a timeout after each false suspicion. The square root below is
-    # the longest that a timeout can grow in this way while the faults last.
+    # The Omega detector starts with the timeout t, and adds s to it after each false suspicion.
+    # Each false suspicion takes a whole timeout, so the timeout can grow only so far in
+    # `faults_ms`. The square root below is that maximum.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
@@ -130,7 +133,7 @@ def _paxos(o: Options, n: int, faults_ms: float) -> float:
 
 
 class Guarantee(NamedTuple):
-    """States how quickly a protocol must recover from faults, and which faults are exempt.
+    """A protocol's time limit for recovering from faults, and the faults it need not tolerate.
 
     Attributes:
         within_ms: Computes the time from the end of the faults until all nodes agree, given the

@@ -43,22 +43,24 @@ from electionlab.studies.soak_testing.nemesis import (
 )
 from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES, agreement_ms
 
-#: The minimum time in ms for which each run injects faults. A run injects faults for 1.5 times the
-#: protocol's recovery time limit if that is longer.
+#: Each run of a soak test injects faults for this many ms, or for 1.5 times the protocol's recovery
+#: time limit, whichever is longer.
 FAULTS_MS = 10_000.0
 #: A cluster counts as recovered once all nodes have followed the same leader for this many ms
 #: without a break.
 STABLE_MS = 1000.0
-#: The cluster sizes to test if the caller passes a function that builds the protocol for a size.
+#: The cluster sizes that `soak` tests if it is given a function from a size to a protocol, instead
+#: of one protocol of a fixed size.
 SIZES = (2, 3, 4, 5, 6, 7)
 #: The maximum number of runs of one fault schedule. The runs have the same faults, but different
 #: random timeouts and message delays.
 MAX_RUNS = 40
 #: The maximum number of fault schedules in one batch.
 MAX_BATCH = 20
-#: A soak test divides the requested number of faults by this constant to get the number of runs per
-#: fault schedule (from 1 to MAX_RUNS). A short test thus has few runs per schedule, and still tries
-#: many different schedules.
+#: Decides how often each fault schedule is repeated. A schedule gets one run for every
+#: _FAULTS_PER_RUN faults that the whole soak test is to inject, but at least 1 and at most MAX_RUNS
+#: runs. A short test thus repeats each schedule only a few times, and still tries many different
+#: schedules.
 _FAULTS_PER_RUN = 5000
 
 #: Maps each kind of action that counts as a fault to its name in the soak test's report.
@@ -67,9 +69,10 @@ _INJECTED = {
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
 }  # fmt: skip
-#: The kinds of actions that change a setting of a link, node, disk or clock. The engine's counters
-#: cannot tell such a fault from its repair, so these faults are counted in the fault schedule
-#: instead. That count is exact, because these actions always take effect.
+#: The kinds of actions that change a setting of a link, node, disk or clock. The same kind of
+#: action both injects and repairs such a fault, so the engine's counters include the repairs. The
+#: soak test therefore counts these faults in its own fault schedule. That count is exact, because
+#: these actions always take effect.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
@@ -147,8 +150,9 @@ class _Schedule:
         faults["lost disks"] = report["disks_lost"]
         cluster.run(until=self.quiet_ms)
         broken, agreed_ms = "agreement", 0.0
-        # Repeat the wait until the nodes agree on a leader and keep agreeing for STABLE_MS. The
-        # first agreement may not last, for example if the leader's lease is about to expire.
+        # Wait until all nodes have followed the same leader for STABLE_MS. This takes a loop,
+        # because an agreement can break up again, for example if the leader's lease is about to
+        # expire.
         while broken and (left_ms := self.quiet_ms + self.bound_ms - cluster.now) >= 0:
             if not cluster.run_until_leader(left_ms, agreed=True):
                 break
