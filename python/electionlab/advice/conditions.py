@@ -60,7 +60,7 @@ class Time:
         return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, lognormal)
 
     def exceeded_by(self, share: float) -> float:
-        """Returns the duration in ms that is exceeded with a probability of ``share`` or less."""
+        """Returns the duration in ms that only the fraction ``share`` of all samples exceeds."""
         low, high = 1e-7, 1e9
         for _ in range(6):
             times = np.geomspace(low, high, 64)
@@ -125,14 +125,18 @@ def _one_way(trip: Time, calm: bool) -> Any:
     half = trip.median / 2
     if calm or not half or trip.delay.spec["kind"] == "constant":
         return 0.95 * half, 1.05 * half
-    # A slow round trip is usually slow in only one direction. So a one-way delay has spikes half as
-    # often as a round trip, but each spike is just as large.
+    # Derive the one-way delays from the round-trip times. A slow round trip is usually slow in only
+    # one direction. So one-way delays have spikes half as often as round trips, but each spike is
+    # just as large.
     spikes = {100 - 50 * 0.1**k: trip.exceeded_by(0.1**k) - half for k in range(1, 7)}
     return percentiles({10: trip.exceeded_by(0.9) / 2 or half, 50: half, **spikes})
 
 
 def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, RoundTrips, str]:
-    """Returns the number of members, their round trips, and a sentence that describes both."""
+    """Assigns the members to regions, and works out the round-trip time between each pair.
+
+    Returns the number of members, the round-trip times, and a sentence that describes both.
+    """
     between = _between_regions(given)
     names = list(dict.fromkeys(name for pair in between for name in pair))
     if regions is None:

@@ -26,14 +26,14 @@ from electionlab.sweeps.run import sweep
 
 HOURS_PER_MONTH = 30 * 24
 MONTH_MS = HOURS_PER_MONTH * 3_600_000
-#: Stalls are grouped into classes of similar length, and one length is simulated per class. The
-#: longest stall in a class is this many times as long as the shortest.
+#: To save simulations, stalls of similar length are grouped into classes, and only one length per
+#: class is simulated. This is the ratio of the longest to the shortest stall in a class.
 _CLASS_RATIO = 1.07
-#: If a simulation without faults shows at least this many leader changes, their rate is counted
-#: directly instead of being computed by `network_formula`.
+#: The number of leader changes that a simulation without faults must show for their rate to be
+#: measured reliably. With fewer changes, the rate is normally computed by `network_formula`.
 _ENOUGH_EVENTS = 20
-#: The result of `network_formula` is only a rough estimate. Its uncertainty is reported as the
-#: interval from result / factor to result * factor.
+#: The factor by which the result of `network_formula` may be off. The reported interval runs from
+#: result / factor to result * factor.
 _FORMULA_FACTOR = 10
 
 
@@ -118,15 +118,15 @@ class Costs:
     def _hashicorp_detection_ms(self, size: int) -> Array:
         """Samples the time that hashicorp/raft needs to detect a leader crash, in ms.
 
-        The simulated protocol underestimates this time. Let T be the election timeout. A real
-        follower checks only every T to 2T whether the leader has been silent for T, and it refuses
-        to vote until such a check has failed.
+        The time is sampled here because the simulated protocol detects a crash too quickly. Let T
+        be the election timeout. A real follower checks only every T to 2T whether the leader has
+        been silent for T. It refuses to vote until one of these checks finds the leader silent.
         """
         members, timeout = self.conditions.members, self.model.longest_ms / 2
         a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
-        # Sample the length of the interval between two checks, from 1 to 2 timeouts. A random
-        # moment is more likely to fall into a long interval, and the square root produces that
-        # bias.
+        # `period` is the time between two of a follower's checks for a silent leader, from 1 to 2
+        # timeouts. A crash is more likely to fall into a long period than into a short one, and the
+        # square root produces that bias.
         period = np.sqrt(1 + 3 * a)
         noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
@@ -154,7 +154,7 @@ class Costs:
         changed = runs["leaderships"]
         sent = runs["messages"]
         # Real hashicorp/raft servers send empty AppendEntries messages more often than the
-        # simulated ones, so correct the message count.
+        # simulated ones, so adjust the message count to the real rate.
         if self.family == "hashicorp":
             sent = (
                 sent / 2 + 2 * (self.conditions.members - 1) * span_ms / self.model.replication_ms
@@ -163,13 +163,20 @@ class Costs:
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
     def lease_writes(self) -> Estimate:
-        """Estimates the writes per minute to a Kubernetes lease. Each write is two messages."""
+        """Estimates how many times per minute the leader writes to its Kubernetes lease.
+
+        Each write is a request and a reply, so the simulated message count is halved.
+        """
         alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
 
     def of_network(self) -> tuple[Estimate, Rate]:
-        """Estimates the messages per minute, and the leader changes due to loss and latency."""
+        """Estimates the cluster's message rate and the leader changes that the network causes.
+
+        Returns the messages per minute, and the leader changes per month due to packet loss and
+        latency.
+        """
         messages, counted, events = self.idle(max(30, self.trials // 20))
         lognormal, heavy = self.network_formula(), self.network_formula(heavy=True)
         low, high = lognormal / _FORMULA_FACTOR, lognormal * _FORMULA_FACTOR
@@ -200,8 +207,8 @@ class Costs:
     def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
         """Estimates how often one link stays silent for longer than the leader's timeout.
 
-        Returns the number of such silences per ms, and the fraction of all time during which the
-        link's current silence exceeds the timeout.
+        Returns two numbers. The first is how many such silences begin per ms. The second is the
+        fraction of the time during which the link has been silent for longer than the timeout.
         """
         loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
         chance = (1 - loss) * loss**losses
@@ -209,8 +216,9 @@ class Costs:
         # Both the heartbeat and its reply may need retransmissions.
         chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
         limit = self.model.leader_timeout_ms
-        # Compute the longest round trip that this heartbeat may take. The leader's timeout starts
-        # at the previous reply, which arrived one round trip after the previous heartbeat was sent.
+        # Compute how long a heartbeat's round trip may take before the leader times out. The
+        # timeout starts when the previous reply arrives. That reply arrives one round trip after
+        # the previous heartbeat, which is sent one interval before this heartbeat.
         if self.family != "kubernetes":
             limit += trip.median - interval
         times = limit * np.geomspace(1, 30, 80)
@@ -221,10 +229,10 @@ class Costs:
     # --- stalls -----------------------------------------------------------------------------------
 
     def of_stalls(self, stalls: Stalls) -> Rate:
-        """Estimates the leader changes per month that stalls cause.
+        """Estimates the leader changes per month that stalls (pauses, slow fsyncs, outages) cause.
 
-        It simulates stalls of each length, and weights the outcomes by how often that length
-        occurs.
+        It simulates stalls of many lengths, and weights each outcome by how often stalls of that
+        length occur.
         """
         per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
         longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
@@ -253,9 +261,9 @@ class Costs:
             if not lost.any():
                 borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
                 if borderline and self.family != "hashicorp":
-                    # The true probability may still be above zero. If an event never occurs in n
-                    # runs, its probability is below 3/n with 95% confidence (the "rule of three").
-                    # Add that bound to the upper estimate.
+                    # No run deposed the leader, but the true probability may still be above zero.
+                    # If an event never occurs in n runs, its probability is below 3/n with 95%
+                    # confidence (the "rule of three"). Add that bound to the upper estimate.
                     unseen = float(per_month * shares[k] * 3 / lost.size)
                 break
         if not outcomes:
@@ -278,7 +286,8 @@ class Costs:
             return np.asarray(since_contact_ms + length_ms > model.leader_timeout_ms)
         first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
         last = first + math.ceil(model.leader_timeout_ms / model.interval_ms) * model.interval_ms
-        # No link is cut, so heal() has no effect. It only marks the time at which measuring begins.
+        # The experiment starts measuring at its first action. No link is cut, so this heal()
+        # changes nothing and only marks that start.
         moments: list[Any] = [(first / 2, actions.heal())]
         if stalls.kind == "pause":
             moments += [((first, last), actions.pause("leader", resume_after_ms=length_ms))]
@@ -286,8 +295,8 @@ class Costs:
             write = actions.command("leader", "Propose", value=1)
             moments += [(first, actions.set_disk("leader", length_ms)), ((first, last), write)]
         else:
-            # The outage begins at a fixed time, but it should hit a random point between two lease
-            # renewals. So trigger a renewal at a random time before the outage.
+            # The API server's outage should begin at a random point between two lease renewals. The
+            # outage's time is fixed, so trigger a renewal at a random time before it instead.
             begin, end = self._outage(stalls)
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
@@ -320,7 +329,8 @@ class Costs:
                 [actions.set_link(fast, electors, server, both_ways=False)],
             )
         begin, end = [actions.cut(electors, server)], [actions.heal()]
-        # Model a refused request as one that times out after a single round trip.
+        # The API server refuses requests during this outage. Model that by shortening the request
+        # timeout, so that each request fails after one round trip.
         if stalls.kind == "refusing":
             timeout_ms = self.model.protocol.options["request_timeout_ms"]
             for node in electors:
@@ -344,8 +354,9 @@ def _with_lasting_timeouts(rates: Array) -> float:
     """Returns etcd's average leader changes per month, weighted by how long each term lasts.
 
     An etcd follower draws its random election timeout once per term. Each value in ``rates`` is the
-    number of leader changes per month under one such draw. Terms with long timeouts last longer, so
-    they get more weight. A term is assumed to last a month at most.
+    number of leader changes per month for one draw of the timeouts. A term with long timeouts
+    survives more stalls and lasts longer, so it gets more weight. A term is assumed to last a month
+    at most.
     """
     ended = -np.expm1(-rates)
     months = np.divide(ended, rates, out=np.ones_like(rates), where=rates > 0)

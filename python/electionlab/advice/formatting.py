@@ -1,7 +1,7 @@
 """Formats durations and leader changes per month for the table and the figure of `advise`."""
 
-#: Rates below this many leader changes a month (about one in eight years) are all treated as
-#: equally good.
+#: A rate of leader changes per month that is too small to matter (about one change in eight years).
+#: All lower rates are treated as equally good.
 NEGLIGIBLE = 0.01
 
 

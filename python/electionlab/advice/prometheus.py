@@ -214,8 +214,8 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
         if member not in peers:
             source = "the same member" if member == other else "different clusters"
             raise ValueError(f"{a} and {b} come from {source}")
-    # A metrics page still lists peers that have been removed, so count only the members that appear
-    # on every page.
+    # A member's metrics page still lists peers that have been removed from the cluster. So count
+    # only the members that appear on every page.
     ids = set.intersection(*({member, *peers} for _, member, peers in views))
     if len(ids) > MAX_MEMBERS:
         raise ValueError(f"the pages name {len(ids)} members, but the limit is {MAX_MEMBERS}")

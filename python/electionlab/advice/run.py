@@ -135,8 +135,8 @@ def _conditions(
         if time.p99 > 30_000:
             raise ValueError(f"{name}={time}: must be at most 30 s at p99")
     writes = _number("writes_per_second", given["writes_per_second"], 10**6)
-    # Writes that queue up share one fsync, so limit the fsyncs per second to the number that the
-    # disk can complete back to back.
+    # Writes that queue up share one fsync, so a disk never does more fsyncs than it can complete
+    # back to back. Limit the rate to that number.
     writes = min(writes, 1000 / max(float(fsync.delay.sample_ms(10_000).mean()), 1e-3))
     if system.family in ("etcd", "kubernetes") and writes:
         stalls = [Stalls("disk", fsync, 3600 * writes), *stalls]
@@ -160,8 +160,8 @@ def _rows(
     models = [system.model(conditions.members, *setting.values()) for setting in settings]
     shortest = 0.0
     # If the user has not said how long processes pause, do not recommend a timeout below the
-    # default. HashiCorp's products are exempt, because HashiCorp itself recommends the shortest
-    # setting.
+    # system's default. Consul, Nomad and Vault are exempt, because their vendor recommends the
+    # shortest timeout.
     if cautious and system.family != "hashicorp":
         shortest = system.model(conditions.members, *system.default.values()).leader_timeout_ms
     return tuple(

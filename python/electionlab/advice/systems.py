@@ -100,8 +100,8 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    # An idle leader sends an empty AppendEntries every one to two CommitTimeouts (50 to 100 ms),
-    # which is every 75 ms on average. Only Nomad applies the multiplier to CommitTimeout.
+    # An idle leader sends an empty AppendEntries every one to two times the setting CommitTimeout
+    # (50 ms), so every 75 ms on average. Only Nomad scales CommitTimeout by `multiplier`.
     return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 
@@ -130,7 +130,8 @@ def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
         request_timeout_ms=max(1000, deadline / 2),
     )
     objection = ""
-    # The Kubernetes lease stores its duration in whole seconds, so round the duration down.
+    # Two leaders are possible if the lease can expire before its holder gives up. Kubernetes stores
+    # the lease's duration in whole seconds, so round the duration down for this check.
     if deadline + retry >= lease // 1000 * 1000:
         objection = "allows two leaders unless leaseDuration exceeds renewDeadline + retryPeriod"
     return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)

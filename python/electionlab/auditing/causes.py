@@ -48,15 +48,16 @@ def judge(case: Incident) -> Verdict:
 
 
 def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
-    """Whether the logs are complete enough to support the verdict.
+    """Whether the members' logs are complete enough to support the cause in ``verdict``.
 
-    The causes "isolated" and "oneway" are inferred from the absence of log lines, so these two
-    causes need complete logs.
+    Only the causes "isolated" and "oneway" need complete logs, because the audit infers these two
+    causes from the absence of log lines.
     """
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
-    # If the other members elected a new leader without the old leader, they must have been healthy.
-    # The logs of the old and the new leader are then enough.
+    # Some logs are incomplete. But if the other members elected a new leader without the old
+    # leader, they must have been healthy. In that case, complete logs of the old and the new leader
+    # are enough.
     return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
 
 
@@ -68,7 +69,11 @@ def _incomplete(case: Incident) -> Verdict:
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
-    """Returns the verdict "unknown" because the logs may lack the election of one leader."""
+    """Returns the verdict "unknown" for a leader change whose old leader is uncertain.
+
+    The caller uses this verdict if the logs may lack an election, so that an unknown member may
+    have led between the two known leaders.
+    """
     text = (
         f"It is not known who led last, because the logs may lack an election after {case.name} "
         f"stopped leading; {_needed(case)}"
@@ -117,9 +122,9 @@ def _handed_over(case: Incident) -> Verdict | None:
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     if case.form is HASHICORP and not case.exited("follower"):
-        # If a timeout's log line is missing, the election looks like a leadership transfer. But
-        # after a timeout the old leader would be unreachable. So accept a transfer only if a log
-        # line shows that the old leader was reached.
+        # The candidate logged no timeout, which suggests a leadership transfer. But the log line of
+        # the timeout may just be missing. A timeout means that the old leader was unreachable, so
+        # accept the transfer only if a log line shows that the old leader was reachable.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
         if not (case.old and answers) or case.suspicions:
             return None
@@ -179,8 +184,9 @@ def _process_ended(case: Incident) -> Verdict | None:
         and closed[0].at > case.elected - case.timeout / 2
         and not restart
     ):
-        # The election came so soon after the connections closed that no timeout can have caused it.
-        # The leader may have handed over its leadership, so do not conclude that it was killed.
+        # The election came less than half a timeout after the old leader's connections closed,
+        # which is too soon for a follower to time out. The leader may therefore have handed over
+        # its leadership, so do not conclude that it was killed.
         return None
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
@@ -254,13 +260,14 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
-    """Detects a stall that the leader itself logged, and blames either its disk or a pause.
+    """Detects a stall that the old leader logged, and decides between a slow disk and a pause.
 
-    etcd's own messages blame the disk for every stall, so more evidence is needed. An etcd server
-    that waits for its disk still logs the vote requests that arrive. A paused server logs nothing
-    during the pause, but it reports a slow disk sync afterwards if the pause interrupted a sync.
+    etcd's log messages blame the disk for every stall, and even a paused server reports a slow disk
+    sync if the pause interrupted one. So this rule looks at the vote requests that arrived during
+    the stall. A server that waits for its disk still logs them, but a paused server logs nothing.
 
-    The other systems send their heartbeats without waiting for the disk.
+    The disk is a possible cause only for etcd, because the other systems send their heartbeats
+    without waiting for the disk.
     """
     sync = case.stall(case.old, "fsync", case.noticed) if case.form is ETCD else None
     stall = sync or case.stall(case.old, "late pause", case.noticed)
@@ -276,8 +283,8 @@ def _reported_stall(case: Incident) -> Verdict | None:
     if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
         unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
     if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
-        # etcd does not log disk syncs that take less than a second. A stall this short could
-        # therefore come from either the disk or a pause, so give no verdict.
+        # The leader logged no slow disk sync, but etcd logs only syncs that take at least a second.
+        # This stall was shorter, so either the disk or a pause may have caused it. Give no verdict.
         return None
     length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
@@ -292,10 +299,11 @@ def _reported_stall(case: Incident) -> Verdict | None:
 
 
 def _stopped_ticking(case: Incident) -> Verdict | None:
-    """Detects a blocked disk write on an etcd leader from its tick counter, which has stopped.
+    """Detects an etcd leader that was blocked by a disk write.
 
-    etcd does not report a blocked write. But one loop both writes to disk and counts the timer
-    ticks, so a blocked write also stops the counter.
+    etcd does not report a blocked write. But the loop that writes to disk also counts the timer
+    ticks, and etcd logs the "remaining ticks" when it ignores a vote request. If two such log lines
+    show the same count although several ticks should have passed, the loop was blocked.
     """
     requests = case.own.all("asked", case.noticed - case.slack, case.left)
     for a, b in itertools.pairwise(event for event in requests if not event.coarse):
@@ -311,7 +319,7 @@ def _stopped_ticking(case: Incident) -> Verdict | None:
 
 
 def _missed_deadline(case: Incident) -> Verdict | None:
-    """Concludes that the leader was paused if it stepped down too late.
+    """Concludes that the old leader was paused if it stepped down later than expected.
 
     A running leader that has lost its majority steps down by a known deadline, even if it is cut
     off from the network.
@@ -321,9 +329,9 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
-        # The leader logs how long each follower has been silent, but omits the duration if it
-        # exceeds three lease timeouts. A long or missing duration therefore means that the leader
-        # noticed the silence late.
+        # A hashicorp/raft leader logs how long each follower has been silent, but omits the
+        # duration if it exceeds three lease timeouts. A running leader reports the silence after
+        # about one lease timeout. So a longer or missing duration means that the leader was paused.
         logs = (case.own, case.record.unattributed)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
@@ -334,9 +342,9 @@ def _missed_deadline(case: Incident) -> Verdict | None:
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
     elif case.form is HASHICORP and not late and case.new != case.old:
-        # A running leader that is cut off would report silent followers. So the old leader was
-        # paused if the new leader could not reach it and yet it reported no silent follower. This
-        # test works even if the clocks are not aligned.
+        # A running leader that is cut off from the network logs that its followers are silent. So
+        # if the old leader was unreachable but logged no such line, it was paused. This test works
+        # even if the clocks are not aligned.
         missed = case.own.first("silence", case.since, case.left)
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
@@ -347,8 +355,8 @@ def _missed_deadline(case: Incident) -> Verdict | None:
         and not late
         and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
-        # If the leader had been running, its socket reads would have timed out at the same time as
-        # the followers' reads. So if only the followers' reads timed out, the leader was paused.
+        # When the network is cut, socket reads time out on both the leader and its followers. So if
+        # only the followers logged read timeouts, the leader was paused.
         late = all("timed out" in suspicion.detail for suspicion in case.suspicions.values())
         late = (
             late and bool(case.suspicions) and woke.kind != "resigns" and "timed" not in woke.detail
@@ -369,9 +377,10 @@ def _missed_deadline(case: Incident) -> Verdict | None:
 
 
 def _waits(case: Incident, timeout: LogEvent) -> list[float]:
-    """Returns upper bounds in seconds for a hashicorp/raft member's election timeout.
+    """Returns how long a hashicorp/raft member waited before its recent timeouts, in seconds.
 
-    The member does not log its timeout, so the bounds are the times that it actually waited.
+    The member does not log its configured election timeout. But it always waits at least that long,
+    so each wait is an upper bound for the setting.
     """
     log = case.record.log(timeout.member)
     start = log.last("start", before=timeout.at)
@@ -435,8 +444,9 @@ def _deposed(case: Incident) -> Verdict | None:
         and case.form is HASHICORP
         and not case.own.all("silence", case.since, exit.at, member)
     ):
-        # A running leader would have logged that this follower was silent. The leader's log has no
-        # such line, so the leader may not have been healthy.
+        # A running hashicorp/raft leader logs a warning when a follower falls silent. This leader
+        # logged none for the follower that deposed it, so the leader itself may have stalled. Give
+        # no verdict.
         return None
     if not away and case.suspicions.get(member) and network.unevenly_late(case, member):
         text = (
@@ -453,11 +463,11 @@ def _deposed(case: Incident) -> Verdict | None:
 
 
 def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
-    """Whether the logs show that the member's election timeout is long enough."""
+    """Whether the logs show that the election timeout of ``member`` is not too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
-        # The leader's heartbeat interval is unknown. It may be the default of 100 ms, and then this
-        # member's timeout would be too short.
+        # This member's timeout is at most 200 ms, and the leader's heartbeat interval is unknown.
+        # The interval may be the default of 100 ms, so the timeout may be too short.
         return False
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False

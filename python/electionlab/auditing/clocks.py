@@ -107,12 +107,13 @@ def _delay(cause: LogEvent, effect: LogEvent) -> float:
 def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
-            # If the author of a log line is unknown, its time cannot be corrected. That time may be
-            # off by as much as the largest clock offset.
+            # The logs contain lines whose author is unknown, so the times of these lines cannot be
+            # corrected. Those times may be off by as much as the largest clock offset.
             if record.unattributed.first("stop late fsync silence"):
                 clock.uncertainty = skew
-            # Use half the width of the offset's interval as the uncertainty. hashicorp/raft is
-            # exempt, because the audit rarely compares times from different logs for that system.
+            # The true clock offset lies between `low` and `high`, so use half that range as the
+            # uncertainty. Skip this for hashicorp/raft, because its audit rarely compares times
+            # from different logs.
             elif record.form is not HASHICORP:
                 clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
@@ -141,10 +142,10 @@ def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
 
 
 def _estimate(low: float, high: float) -> float:
-    """Picks a clock offset between ``low`` and ``high``.
+    """Picks a likely clock offset between ``low`` and ``high``, in seconds.
 
-    The first choice is zero or the offset of a time zone. If neither fits, a narrow interval gives
-    its middle, and a wide interval gives the end that is nearest to zero.
+    If zero or the offset of a time zone lies in that interval, it is returned. Otherwise the result
+    is the middle of a narrow interval, or the end of a wide interval that is nearest to zero.
     """
     nearest = min(max(0.0, low), high)
     if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
@@ -153,7 +154,7 @@ def _estimate(low: float, high: float) -> float:
 
 
 def _ordered(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    """Yields pairs of events in which the first cannot have happened after the second."""
+    """Yields pairs of log events (a, b) where the protocol guarantees that a happened before b."""
     wins = {event.term: event for event in record.all("won") if event.term}
     yield from itertools.pairwise(wins[term] for term in sorted(wins))
     if record.form is ETCD:
@@ -216,8 +217,9 @@ def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
     """Yields the events in etcd log ``b`` that are immediate reactions to events in log ``a``.
 
-    Each event comes with a list of its possible causes in log ``a``. Two kinds of event qualify.
-    Both ends log a new connection at the same moment, and a voter answers a vote request at once.
+    Each event comes with a list of its possible causes in log ``a``. The reactions are new
+    connections, which both ends log at the same moment, and votes, which a voter casts as soon as
+    it is asked.
     """
     me, other = b.events[0].member, a.events[0].member
     connections = a.all("reached", peer=me)
@@ -228,7 +230,7 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields the events in log ``b`` that are immediate reactions to events in log ``a``.
+    """Yields the events in hashicorp/raft log ``b`` that react at once to events in log ``a``.
 
     Each event comes with a list of its possible causes in log ``a``.
     """
@@ -253,12 +255,13 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
         elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
             if not (won := wins.get(own.term + 1)):
                 continue
-            # If `a` won without timing out, `b` transferred the leadership to it. In that case `b`
-            # stepped down as soon as `a` became a candidate.
+            # `b` was the leader, and `a` won the next term. If `a` did not time out first, `b`
+            # transferred the leadership to `a`. In that case `b` stepped down as soon as `a` became
+            # a candidate.
             if not a.last("timeout retry", won.at - 3, won.at):
                 yield follower, a.all("candidate", won.at - 1, won.at)
-            # If the old leader `b` reported no silent follower, it was paused. After the pause, it
-            # stepped down as soon as the new leader `a` reached it.
+            # The old leader `b` logged no warning about silent followers, so `b` must have been
+            # paused. After the pause, `b` stepped down as soon as the new leader `a` reached it.
             elif not b.last("silence", follower.at - 10, follower.at):
                 yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
     for behind in b.all("behind")[:100]:
@@ -266,14 +269,15 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
 
 
 def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
-    """Estimates how far b's clock is ahead of a's by matching requests with their responses.
+    """Estimates how many seconds the clock of member ``b`` is ahead of the clock of member ``a``.
 
-    The estimate is the most common time difference between a log line and its possible causes in
-    the other member's log. Returns the number of matches and that difference, or (0, 0.0) if too
-    few lines match.
+    Some log lines are immediate reactions to a line in the other member's log, so the time
+    difference between the two lines is about the clock offset. The logs do not always say which
+    lines belong together. So all possible pairs are tried, and the most common difference is
+    chosen.
 
-    The lines have to be matched by their timing, because hashicorp/raft does not log granted votes,
-    and its other lines do not say which request they answer.
+    Returns the number of pairs with that difference, and the difference. Returns (0, 0.0) if too
+    few pairs agree.
     """
     gaps, reactions = [], set()
     find = _hashicorp_reactions if record.form is HASHICORP else _etcd_reactions

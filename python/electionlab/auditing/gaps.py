@@ -16,8 +16,8 @@ from electionlab.auditing.timeline import EventIndex
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-#: A placeholder event for the time before a log begins. The member is assumed to have been a leader
-#: or a follower then.
+#: A placeholder event that stands for the time before a log begins. It means that the member was a
+#: leader or a follower, and that no election was in progress.
 _CALM = LogEvent("calm", -math.inf)
 #: For each kind of log line, the kinds that may directly precede it in a complete log. A "start"
 #: line may follow any line.
@@ -77,7 +77,7 @@ def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
 
 
 def _etcd_terms(log: EventIndex) -> _Gaps:
-    """Finds gaps in an etcd log by looking for a rise of the term that no line explains."""
+    """Finds gaps in an etcd log. A gap shows as a rise of the term that no log line explains."""
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
         expected = event.term - (event.kind == "candidate" and not event.detail)
@@ -91,7 +91,10 @@ def _etcd_terms(log: EventIndex) -> _Gaps:
 
 
 def _etcd_leaders(log: EventIndex) -> _Gaps:
-    """Finds gaps in an etcd log by checking that "elected leader" and "lost leader" alternate."""
+    """Finds gaps in an etcd log by checking the lines that name the member's leader.
+
+    In a complete log, the lines "elected leader" and "lost leader" alternate.
+    """
     before = _CALM
     for event in log.all("lost follows start won"):
         followed = before.peer if before.kind == "follows" else ""
@@ -116,10 +119,10 @@ def _hashicorp_terms(log: EventIndex) -> _Gaps:
 
 
 def _zookeeper_epochs(log: EventIndex) -> _Gaps:
-    """Finds gaps in a ZooKeeper log by looking at the epochs in the member's own votes.
+    """Finds gaps in a ZooKeeper log by checking the epochs in the member's own votes.
 
-    A vote with a newer epoch means that the log lacks the line in which the member joined that
-    epoch.
+    A member's vote states the epoch that the member last joined. If that epoch is newer than the
+    last one in the log, the line about joining it is missing.
     """
     before, joined = _CALM, 0
     for event in log.all("won follows asked"):

@@ -102,7 +102,7 @@ class Incident:
     def covered(self, member: str) -> bool:
         """Whether a member's log seems to have no missing lines during this leader change.
 
-        Only then does the absence of a log line count as evidence.
+        The audit may draw conclusions from the absence of a log line only if the log is complete.
         """
         events = self.record.log(member).events
         end = min(self.elected, self.onset + 20 * self.timeout)
@@ -113,8 +113,9 @@ class Incident:
             return False
         if events[-1].at > end - self.slack - 0.1 * self.timeout:
             return True
-        # A healthy hashicorp/raft follower may log nothing for a long time, so its log may end
-        # early and still be complete. This does not apply to a candidate, which keeps logging.
+        # This member's log ends before the election. The log may still be complete, because a
+        # healthy hashicorp/raft follower can log nothing for a long time. A candidate keeps
+        # logging, so check the member's last role.
         if self.form is HASHICORP:
             role = self.record.log(member).last("follower timeout candidate won")
             heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
@@ -140,8 +141,9 @@ class Incident:
         return self.settings.source == "given" or bool(logged)
 
     def _exit(self) -> LogEvent | None:
-        # A "higher term" line counts as stepping down only for etcd, because hashicorp/raft may log
-        # it long after the leader's term has ended.
+        # Find the first log line that ends the old leader's term. A line that reports a higher term
+        # counts only for etcd, because hashicorp/raft may log such a line long after the leader has
+        # stepped down.
         found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
         # etcd also logs "became follower" when it starts. If a "start" line follows immediately,
         # the leader restarted instead of stepping down.
@@ -181,9 +183,10 @@ class Incident:
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: LogEvent) -> bool:
-        """Whether the log line ``exit`` can really be the end of the old leader's term.
+        """Whether the log line ``exit`` really marks the end of the old leader's term.
 
-        If it cannot, the line that ended the term is missing from the log.
+        ``exit`` is the first line that shows that the member no longer leads. If the log is
+        incomplete, the term may have ended earlier, in a line that is missing.
         """
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
@@ -191,8 +194,8 @@ class Incident:
             return False
         if self.new == self.old and exit.at > self.elected + self.slack:
             return False
-        # The line `exit` belongs to a later term if the old leader had rejoined the cluster under a
-        # newer leader long before that line.
+        # Other members' logs may show that the old leader had rejoined the cluster long before the
+        # log line `exit`. Its leadership had then already ended, so `exit` belongs to a later term.
         margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
         kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
         if self.form is not ZOOKEEPER and self.record.all(
@@ -215,8 +218,9 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "start" and not self.own.last("won", before=exit.at):
-            # If the server started long before the followers timed out, it started before it became
-            # leader. Such a start cannot be the end of its term.
+            # The old leader's log shows a server start, but no election win before it. If that
+            # start came long before the followers timed out, it preceded the server's leadership
+            # and so did not end it.
             return exit.at > self.noticed - 4 * self.timeout
         if exit.kind == "follower":
             if exit.at > self.elected + self.slack and self.record.all(
@@ -235,9 +239,9 @@ class Incident:
         return exit.kind != "candidate"
 
     def deadline(self) -> float:
-        """Returns the latest time at which the old leader would step down if it was running.
+        """Returns the time by which the old leader must have stepped down, unless it was paused.
 
-        A leader that has lost its majority and steps down after this time must have been paused.
+        A running leader notices within a known time that it has lost its majority.
         """
         suspicions = sorted(suspicion.at for suspicion in self.suspicions.values())
         needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
@@ -256,7 +260,7 @@ class Incident:
         return self.noticed + 1.5 * beat + wait + self.slack
 
     def stepped_down(self) -> bool:
-        """Whether the old leader stepped down for lack of a majority, and before `deadline`."""
+        """Whether the old leader lost its majority and stepped down in time (see `deadline`)."""
         in_time = self.left < self.deadline() + 30 * (
             self.form is HASHICORP and self.term + 1 == self.won.term
         )
@@ -285,10 +289,10 @@ class Incident:
         return None
 
     def last_before_silence(self) -> LogEvent | None:
-        """Looks for a period in which a third leader may have been elected without being logged.
+        """Looks for a period in which the logs may lack an election.
 
-        Returns the last log line before that period. Returns None if the logs rule out any leader
-        between the old and the new one.
+        A third member may have led during such a period, between the old and the new leader.
+        Returns the log line that marks the period, or None if the logs rule out a third leader.
         """
         if not self.term or self.won.term == self.term + 1:
             return None
@@ -306,8 +310,9 @@ class Incident:
             return None
         if not self.covered(self.won.member):
             return self.won
-        # For etcd, the winner's log is enough if the winner has not restarted since the old leader
-        # failed. That log would then show any election in between.
+        # Some members' logs are incomplete, but the winner's log is complete. An etcd member logs
+        # every leader that it learns of. So the winner's log rules out a third leader, unless the
+        # winner has restarted since the old leader failed.
         if self.form is not HASHICORP:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
@@ -336,7 +341,8 @@ class Incident:
     def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
         """Returns the log line in which a member reports a stall, or None.
 
-        A stall counts only if its time and length can explain a timeout at the time ``at``.
+        A stall is a pause or a slow disk write. It counts only if it was long enough to cause a
+        timeout, and was in progress at about the time ``at``.
         """
         logs = [self.record.log(member), *[self.record.unattributed] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
@@ -359,8 +365,8 @@ class Incident:
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
             if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
-                # The sender's log has a gap, and this request may have been sent during the gap.
-                # Its delay is therefore unknown, so skip it.
+                # The sender's log has a gap, and this vote request may have been sent during the
+                # gap. The request's delay is therefore unknown, so skip the request.
                 continue
             unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
             found.append((asked, asked.at - sent.at if sent else unknown))
@@ -383,9 +389,10 @@ class Incident:
         """
         began = verdict.began
         if began is None:
-            # Assume that the leader failed 1.25 election timeouts before the first follower
-            # noticed, because the earliest of several random timeouts tends to be a little above
-            # the minimum. ZooKeeper's timeout is not random, so its factor is 1.
+            # Estimate that the leader failed 1.25 election timeouts before the first follower timed
+            # out. Each follower waits for a random time of at least one timeout, so the shortest
+            # wait tends to be a little above one timeout. ZooKeeper's wait is not random, so its
+            # factor is 1.
             began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
             if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
                 began = self.left - (self.settings.lease or self.timeout / 2)
@@ -399,13 +406,14 @@ class Incident:
             and verdict.cause in ("stopped", "isolated", "oneway")
             and (suspicion := self.suspicions.get(self.new))
         ):
-            # The old leader's clock may be off, so keep the estimate between one and four timeouts
-            # before the new leader timed out.
+            # The estimated failure time may come from the old leader's clock, which may be off. So
+            # limit the estimate to between one and four election timeouts before the new leader
+            # timed out.
             began = min(max(began, suspicion.at - 4 * self.timeout), suspicion.at - self.timeout)
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
     def split_votes(self) -> list[LogEvent]:
-        """Returns the log lines that show a split vote between the two leaders' terms."""
+        """Returns the log lines that show split votes during this leader change."""
         after = max(self.since, self.onset - self.slack)
         found = self.record.all("split", after, self.elected)
         if self.form is ETCD:

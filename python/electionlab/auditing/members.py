@@ -25,9 +25,8 @@ _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
-#: Some kinds of log line do not name the member that wrote them. The keys are these kinds. Each
-#: value is the kind of line that the same member logs next, so the author can be copied from that
-#: next line.
+#: Some kinds of log line do not name the member that wrote them. This table maps each such kind to
+#: the kind of line that the same member logs next. The audit copies the author from that next line.
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
@@ -143,8 +142,9 @@ def _pieces(events: Piece) -> Iterator[Piece]:
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
-    # A log line's prefix normally names its host. Here there are more distinct prefixes than a
-    # cluster can have members, so they are not host names. Ignore them.
+    # The events are grouped by the prefix of their log line, which normally names the host. If
+    # there are more prefixes than a cluster can have members, the prefixes cannot be host names, so
+    # ignore them.
     if len(hosts) > MAX_MEMBERS:
         hosts = {"": events}
         for event in events:
@@ -161,7 +161,10 @@ def _pieces(events: Piece) -> Iterator[Piece]:
 
 
 def _concatenated(events: Piece) -> list[Piece]:
-    """Splits the events of concatenated files wherever the time jumps backwards."""
+    """Splits a list of log events wherever the time jumps backwards.
+
+    Such a jump marks the place where two log files were concatenated.
+    """
     pieces = [events[:1]]
     for before, event in itertools.pairwise(events):
         if event.at < before.at - 1 - event.coarse:
@@ -211,19 +214,20 @@ def _stem(event: LogEvent) -> str:
 
 
 def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
-    """Finds the author of each part of a log that does not say which member wrote it.
+    """Finds the author of each piece of a log whose lines do not name their author.
 
-    Two kinds of member are ruled out: the peers that this part mentions, and the members that wrote
-    another part at the same time. If one member remains, it is the author. Otherwise the part gets
-    the author of another part with a matching file name or folder, as after log rotation.
+    A member cannot be the author if the piece mentions it as a peer, or if it wrote another piece
+    at the same time. If only one member remains, it is the author. Otherwise the piece gets the
+    author of another piece with a matching file name or folder, because log rotation produces such
+    files.
     """
     alone = [piece for piece in pieces if len(_authors(piece)) <= 1]
     todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
     done = [piece for piece in alone if piece not in todo]
 
-    # Decide whether `known` holds every member of the cluster. It does if a log line lists the
-    # servers. Otherwise assume so only for an odd number of ids, because clusters usually have an
-    # odd size.
+    # Decide whether the set `known` holds the ids of all members of the cluster. The set is
+    # complete if a log line lists the servers. It is also assumed to be complete if its size is
+    # odd, because clusters usually have an odd size.
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
     all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
 
@@ -311,9 +315,9 @@ def _size(record: ClusterLog) -> int:
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)
-    # `count` may include a member twice, once by address and once by id. So compare it with the
-    # number of votes that won the last election. If that number is not the majority of `count`,
-    # derive the cluster's size from the votes.
+    # `count` may be too high, because the logs may mention one member both by address and by id.
+    # The number of votes that won the last election is a majority of the true size. So if that
+    # number does not fit `count`, derive the cluster's size from the votes.
     if record.form is HASHICORP:
         tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
         if tallies and count // 2 + 1 != int(tallies[0]):

@@ -46,7 +46,8 @@ def _place(event: LogEvent) -> str:
 def _check_ballots(record: ClusterLog) -> None:
     """Raises a ValueError if the votes in two ZooKeeper logs cannot come from one cluster.
 
-    The sign is that two members seem to exchange votes, but log different transaction ids for them.
+    Each vote carries a transaction id (zxid). Two members that exchange votes log the same zxids.
+    So if their logs show different zxids for the same epochs, they belong to different clusters.
     """
     heard = {
         member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
@@ -62,8 +63,9 @@ def _check_ballots(record: ClusterLog) -> None:
         )
         epochs = {epoch for _, epoch in ours} & {epoch for _, epoch in theirs}
         agreed = {vote[2] for vote in heard[a] if vote[3] in zxids[b]}
-        # Keep only the epochs in which the two logs share no zxid. A few zxids may be equal by
-        # chance, so one shared zxid does not prove that the cluster is the same.
+        # Keep only the epochs in which the two logs share no zxid. Two clusters may share a few
+        # zxids by chance, so raise the error if these epochs clearly outnumber the epochs with a
+        # shared zxid.
         epochs -= agreed
         if len(epochs) > 2 * len(agreed) and (ours & theirs or len(epochs) > 1):
             files = " and ".join(record.logs[member].events[0].file for member in (a, b))
@@ -71,7 +73,7 @@ def _check_ballots(record: ClusterLog) -> None:
 
 
 def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
-    """Yields a warning if there is a hint, but no proof, that the logs are from two clusters."""
+    """Yields a warning if the logs may come from two different clusters, but do not prove it."""
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):
@@ -90,7 +92,10 @@ def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[
 
 
 def _history(log: EventIndex, form: Format) -> set[object]:
-    """Returns the elections in a log, in a form that can be compared with other members' logs."""
+    """Returns the set of elections that one member's log mentions.
+
+    An election has the same value in every member's set, so the sets can be intersected.
+    """
     if form is ZOOKEEPER:
         ballots = {ballot(event)[1:] for event in log.all("asked")}
         # Leave out votes from epoch 0, because the first election looks the same in every cluster.

@@ -27,12 +27,12 @@ def quorum_lost(case: Incident) -> Verdict | None:
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
-        # If the followers had only stalled, they would have reached the old leader once they
-        # resumed. But they held the election without the old leader, so stalls are not the cause.
+        # The old leader was still out of contact during the election. Stalled followers would have
+        # reached it as soon as they resumed, so stalls are not the cause.
         stalled = {}
     if stalled and _lagging(case):
-        # The network was slow, which also makes followers time out late. Their late timeouts are
-        # therefore no evidence of a stall.
+        # Followers count as stalled if they timed out late. But the network was slow, which also
+        # delays timeouts, so these followers may not have stalled at all.
         stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
@@ -67,8 +67,9 @@ def _down(case: Incident, member: str) -> LogEvent | None:
         seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
-        # Connections to the old leader were refused although it was running, so a firewall caused
-        # the refusals. They do not show that this member was down.
+        # Connections to the old leader were refused although it was running, so a firewall must be
+        # refusing connections. A refused connection therefore does not prove that `member` was
+        # down.
         return None
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
@@ -94,8 +95,9 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     woke = log.first("timeout retry higher behind start", case.left - case.slack)
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and suspicion and CLOSED.search(suspicion.detail):
-        # A running follower notices a closed connection at once, without waiting for its timeout,
-        # so a much shorter delay already indicates a stall.
+        # The follower reported that its connection to the leader was closed. A running follower
+        # notices that at once, without waiting for its timeout. So even a short delay indicates a
+        # stall.
         limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
@@ -110,8 +112,9 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
     """Returns a log line as evidence that a follower was paused while its messages queued up."""
     suspicion = case.suspicions.get(member)
-    # The follower was paused if it logs a vote request late, but before its own timeout. A cut link
-    # cannot explain that order, because the follower would have timed out while the link was down.
+    # Look for a vote request that the follower logged late, but before it timed out. A cut link
+    # makes a follower time out before the delayed requests arrive. So the opposite order means that
+    # the follower was paused.
     if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (
@@ -119,8 +122,8 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
             ):
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
-        # When a paused follower resumes, it sends its overdue answer and times out at almost the
-        # same moment. So look for an answer and a timeout within 30 ms of each other.
+        # When a paused follower resumes, it answers the leader and times out at almost the same
+        # moment. So look for an answer in the leader's log within 30 ms of a follower's timeout.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
@@ -135,8 +138,9 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
     patience = case.settings.lease or case.timeout
     for sender, receiver in itertools.permutations(case.record.logs, 2):
         found = case.deliveries(sender, receiver, before)
-        # ZooKeeper logs when an election round begins, but not when it resends a vote. The delay is
-        # therefore known only for the first vote of each round.
+        # ZooKeeper logs when an election round begins, but not when it resends a vote. A vote's
+        # send time is therefore known only for the first vote of each round, so keep only those
+        # votes.
         if case.form is ZOOKEEPER:
             found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
             rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
@@ -201,8 +205,9 @@ def slow(case: Incident) -> Verdict | None:
     if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
         late = [pair for link in _late_requests(case, case.elected) for pair in link]
         if _spread(case, late) < 0.15 or case.won.coarse:
-            # If the leader repeatedly reported brief silences of followers, that also indicates a
-            # slow network.
+            # The vote requests do not show a slow network, so look for two other signs. One is slow
+            # round trips during the election. The other is a leader that repeatedly reported
+            # briefly silent followers.
             recent = max(case.since, case.left - 10 * case.timeout)
             missed = case.own.all("silence", recent, case.left - case.timeout)
             briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
@@ -224,8 +229,9 @@ def cut(case: Incident) -> Verdict | None:
         m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
     ]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
+    # Messages count as evidence only if they arrived while the network was still cut.
     # hashicorp/raft and ZooKeeper reconnect slowly, so the cut may have healed well before the
-    # first logged contact. For these two systems, ignore the messages after the election.
+    # first logged contact. For these two systems, ignore all messages after the election.
     if case.form is not ETCD:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
@@ -273,7 +279,8 @@ def cut(case: Incident) -> Verdict | None:
 def _received_while_unheard(case: Incident) -> LogEvent | None:
     """Looks for a sign that the old ZooKeeper leader could receive but not send.
 
-    Returns the log line of a vote that it received while its own votes were being lost, or None.
+    Returns the log line of a vote that the old leader received while its own votes were being lost,
+    or None if there is no such line.
     """
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
@@ -285,7 +292,7 @@ def _received_while_unheard(case: Incident) -> LogEvent | None:
 
 
 def _unanswered(case: Incident, request: LogEvent | None) -> bool:
-    """Whether a follower answered the old leader's vote request, but no reply arrived."""
+    """Whether a follower answered the old leader's vote request, but the answer never arrived."""
     if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
         return False
     end = request.at + case.timeout
@@ -294,7 +301,10 @@ def _unanswered(case: Incident, request: LogEvent | None) -> bool:
 
 
 def _only_its_reads_failed(case: Incident) -> bool:
-    """Whether only the etcd leader logged broken connections, which suggests a one-way cut."""
+    """Whether the old etcd leader logged broken connections while its followers logged none.
+
+    That pattern suggests that the network was cut in only one direction.
+    """
     return (
         case.form is ETCD
         and case.noticed >= case.left
@@ -307,8 +317,8 @@ def _only_its_reads_failed(case: Incident) -> bool:
 def _kept_following(case: Incident) -> bool:
     """Whether the etcd followers kept receiving heartbeats until the leader stepped down.
 
-    They did if none of them timed out until about one election timeout after the leader stepped
-    down.
+    A follower times out about one election timeout after its last heartbeat. So the result is true
+    if no follower timed out until about that long after the leader stepped down.
     """
     requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
     signs = [*case.suspicions.values(), *(event for event in requests if event.peer != case.old)]
@@ -361,13 +371,14 @@ def _back_in_touch(case: Incident) -> float:
 def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
     """Returns a log line as evidence that the old leader could receive but not send.
 
-    Returns None if a stalled disk or a cut in both directions could also explain why the followers
-    heard nothing from it.
+    ``heard`` is a vote request that reached the old leader. Returns None if the leader's silence
+    could also be due to a stalled disk or to a cut in both directions.
     """
     first = case.first_suspicion if case.form is ETCD else case.suspicions.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
-        # The leader missed an earlier vote request, so the cut blocked both directions. The vote
-        # request `heard` arrived only after the cut had healed.
+        # The vote request `heard` arrived well after the first follower timed out, so the old
+        # leader must have missed earlier requests. The cut therefore blocked both directions, and
+        # had healed by the time `heard` arrived.
         return None
     if case.exited("no_quorum resigns") and case.form is not ETCD:
         return case.exit if left_out else None
@@ -384,8 +395,9 @@ def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent
 def _broken_link(case: Incident) -> LogEvent | None:
     """Returns the log line of a failed connection to the old leader, or None.
 
-    A failure does not count if one of the two servers stopped or restarted. etcd's connections have
-    heartbeats of their own, and time out after five seconds.
+    A failure does not count if the server at either end stopped or restarted. The search extends
+    5.5 s past the first follower's timeout, because an etcd connection fails only after five
+    seconds of silence.
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
     if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):

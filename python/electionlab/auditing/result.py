@@ -71,7 +71,7 @@ class Audit:
 
     @property
     def remarks(self) -> list[str]:
-        """The report's sentences on the election timeout, failover time and clock offsets."""
+        """The sentences of the report that state the timeout, failover time and clock offsets."""
         found = [
             f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
             f"({_SOURCES[self.settings_source]})."
@@ -158,7 +158,10 @@ class Audit:
         path_of("path", path).write_text(page, encoding="utf-8")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:
-        """Writes `trace` as an HTML debugger page, with each change's explanation as a caption."""
+        """Writes `trace` as an HTML debugger page.
+
+        The page has one bookmark per leader change, labelled with the explanation of that change.
+        """
         trace, captions = self.trace, {}
         times, steps = trace.columns["time_ns"], trace.columns["step"]
         for change in self.changes:

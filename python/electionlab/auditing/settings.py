@@ -80,7 +80,7 @@ def settings_at(record: ClusterLog, common: Settings, member: str, at: float) ->
 
 
 def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
-    """Returns the seconds that a hashicorp/raft candidate waited before each new election.
+    """Returns how many seconds a hashicorp/raft candidate waited before each election retry.
 
     Each wait lasts between one and two election timeouts.
     """
@@ -92,9 +92,9 @@ def timer_lengths(record: ClusterLog, member: str, after: float, before: float) 
 
 
 def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
-    """Infers hashicorp/raft's timeout settings from the times at which its timers fired.
+    """Infers hashicorp/raft's timeout settings from the timing of its log lines.
 
-    They have to be inferred because only Vault logs these settings.
+    The settings have to be inferred because Consul and Nomad do not log them. Only Vault does.
     """
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():
@@ -102,8 +102,9 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
             if not timeout.peer and (began := log.last("follower", before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if waits else 0.0
-    # Estimate the leader's lease timeout. The leader logs how long a follower has been silent as
-    # soon as the silence exceeds that timeout, so the logged durations are close to it.
+    # Estimate the lease timeout, which is how long a leader waits for answers from a majority. The
+    # leader logs how long a follower has been silent as soon as the silence exceeds the lease
+    # timeout, so the logged durations are just above that timeout.
     spans = [event.span for event in record.all("silence") if event.span > 0.04]
     round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
     lease = min(statistics.multimode(round_ones), default=0.0)
@@ -123,9 +124,10 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
 
 @functools.lru_cache(maxsize=16)
 def expected_failover(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
-    """Returns the 1st and 99th percentile of the simulated failover time after a crash, in seconds.
+    """Simulates leader crashes with a cluster's settings, and returns the range of failover times.
 
-    Returns None if the settings or the size are outside the range that is simulated.
+    The range is the 1st and the 99th percentile, in seconds. Returns None if the settings or the
+    cluster's size are outside the limits of the simulation.
     """
     timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
     if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):

@@ -1,6 +1,6 @@
 """Finds the leader of each term in a cluster's logs.
 
-The leaders are sorted by term rather than by time, so clock errors do not matter.
+The leaders are sorted by term rather than by time, so clock errors do not affect their order.
 """
 
 from __future__ import annotations
@@ -52,9 +52,10 @@ def complete(record: ClusterLog) -> None:
 
 
 def _correct_leaders(record: ClusterLog) -> None:
-    """Corrects the ZooKeeper leaders that were only inferred from votes.
+    """Corrects which leader each ZooKeeper follower is believed to have followed.
 
-    If a member logged that it won an epoch, that member replaces the inferred leader of the epoch.
+    A follower's leader is first inferred from the votes in the follower's log, and may be wrong. If
+    a member logged that it won the epoch, that member replaces the inferred leader.
     """
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
@@ -74,9 +75,9 @@ def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
-    # Consul's "New leader elected" lines have no term. They come from gossip, so a restarted member
-    # may log outdated ones. Give such a line a term only if the member later times out while
-    # following the same leader, and use the term of that timeout.
+    # Consul's "New leader elected" log lines name no term, and they may be outdated because they
+    # come from gossip. If the member's next timeout names the same leader, the line was not
+    # outdated. In that case, copy the term from the timeout.
     for follows in log.all("follows"):
         after = log.first("timeout follows start", follows.at)
         if after and after.kind == "timeout" and after.peer == follows.peer:
@@ -106,7 +107,8 @@ def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
             if vote[4] == leads[4]
             and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
         }  # fmt: skip
-        # Accept a server's claim to lead only if a majority backs it. Otherwise the claim is stale.
+        # A server's vote claims that the server is already leading. The claim may be stale, so
+        # accept it only if a majority of the servers name the same leader.
         if 2 * len(backers) > size:
             return leads
     return last
@@ -121,8 +123,9 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
             leads, _, epoch, _, leader = _outcome(votes, size)
             follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
             if follows.peer == follows.member or stated > epoch + 1:
-                # The votes that were found may belong to an earlier election, so treat the leader
-                # as unknown.
+                # The inferred leader is implausible, because it is the follower itself or its epoch
+                # is too old. The votes may belong to an earlier election, so treat the leader as
+                # unknown.
                 follows.peer = ""
         after = log.first("epoch asks", follows.at)
         if stated:
@@ -130,9 +133,10 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
         elif after and after.kind == "epoch":
             follows.term = after.term
         elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
-            # A member's first vote in the next election states the epoch that the member last
-            # joined. If that epoch is lower than expected, the member failed to sync with this
-            # leader, and the leader's epoch stays unknown.
+            # No log line states this leader's epoch. So take the epoch from the member's first vote
+            # in the next election, which states the epoch that the member last joined. If that
+            # epoch is lower than expected, the member never synced with this leader, so record the
+            # epoch as unknown (0).
             epoch = min(ballot(own[0])[2], 2**32)
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
@@ -182,16 +186,17 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
         return lost[-1].peer
     winner = first.member if first.kind == "won" else first.peer
     for member, log in record.logs.items():
-        # A paused leader notices late that it has been replaced. So for every member except the
-        # winner, search the log until one minute after the election.
+        # Look for a log line in which this member stops leading. A paused leader may log that line
+        # only after its successor's election. So search until one minute after the election, except
+        # in the winner's own log.
         limit = first.at + 60 * (member != winner)
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
             # A ZooKeeper member's vote states the member's epoch. Use the vote to check that this
             # member led the epoch just before the first logged election.
             if votes := log.all("asked", ended.at, ended.at + 2, member):
-                # A server also logs a leader shutdown if it was elected but never began to lead, so
-                # check that this server really led.
+                # ZooKeeper also logs a leader shutdown for a server that was elected but never
+                # began to lead. So check that this server really led.
                 led = "sufficient" in ended.detail or ended.at > first.at
                 return member if led and ballot(votes[0])[2] == first.term - 1 else ""
             rivals = len(record.logs) < record.size or record.all("won", first.at, ended.at)

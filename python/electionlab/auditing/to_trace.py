@@ -1,4 +1,4 @@
-"""Turns an audit into a trace, for the plots and the debugger."""
+"""Converts the result of a log audit to a trace that the plots and the debugger can show."""
 
 from __future__ import annotations
 
@@ -53,7 +53,10 @@ class Views:
         return recorder.trace(_ns(max(times) + margin - start))
 
     def _deduced(self, member: str) -> Iterator[LogEvent]:
-        """Yields a member's events that the audit deduced but no log shows, such as a crash."""
+        """Yields the events of one member that the audit deduced from the leader changes.
+
+        An example is a crash, which the member's own log does not show.
+        """
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if member == case.new:

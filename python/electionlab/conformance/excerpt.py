@@ -68,7 +68,7 @@ class Excerpt:
         self.trace = self._rows.trace(now + 2 * _MS)
 
     def steps(self) -> dict[int, int]:
-        """Maps each marked line number of the input file to its event number in the trace."""
+        """Maps each highlighted line of the input file to the number of its step in the trace."""
         columns = self.trace.columns
         return {
             e.line: int(columns["step"][columns["time_ns"] <= place * _MS][-1])
@@ -99,7 +99,8 @@ class Excerpt:
         self._show(now, {e.server: view})
         if m and e.kind == "send" and m.sender != m.receiver:
             self._sent[m] = e.line, now
-            # If its arrival is not shown, a message is drawn as if it were still in flight.
+            # If the excerpt does not include a message's arrival, draw the message as still in
+            # flight.
             due = None if self._arrivals.get(m, 0) > e.line else _NEVER
             self._rows.add(
                 now, "send", node=node, peer=self._nodes[m.receiver], message=e.line,

@@ -202,9 +202,10 @@ class Record:
 
     @functools.cached_property
     def first_term(self) -> int:
-        """The highest term that can exist without an election.
+        """The highest term that a server can be in before any election has taken place.
 
-        It is the highest initial term, and at least 1 because etcd bootstraps a cluster in term 1.
+        This is the highest term on the servers' initial disks. It is at least 1, because etcd
+        bootstraps a cluster in term 1.
         """
         return max([1, *(disk.term for disk in self.disks.values())])
 

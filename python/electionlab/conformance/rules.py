@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
-#: The keys are the names of the Raft rules that a recorded run can break. Each value names the
-#: model checker's invariant that the rule protects, or is None.
+#: The Raft rules that a recorded run can break. Each rule's name maps to the model checker's
+#: invariant that depends on the rule, or to None if there is no such invariant.
 RULES = {
     "term_never_decreases": "one_leader_per_epoch",
     "terms_come_from_elections": "one_leader_per_epoch",
@@ -67,9 +67,10 @@ class OutOfStepsError(Exception):
 
 
 class StepLimit:
-    """A limit on the work of a search, counted in steps.
+    """A limit on how much work the search for a valid Raft run may do, counted in steps.
 
-    A time limit is not used, because the verdict would then depend on the machine's speed.
+    The limit counts steps rather than seconds, so that the verdict does not depend on the machine's
+    speed.
     """
 
     #: The number of steps charged each time the search processes one event.
@@ -88,7 +89,10 @@ class StepLimit:
             raise OutOfStepsError
 
     def spend_once(self, question: object, steps: int) -> None:
-        """Charges ``steps`` only the first time a question is asked, as answers are cached."""
+        """Uses up ``steps``, but only on the first call with this ``question``.
+
+        Repeating a question is free, because its answer is cached.
+        """
         if question not in self._paid:
             self._paid.add(question)
             self.spend(steps)
@@ -125,7 +129,11 @@ def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
 
 
 def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
-    """Returns the violation for a server that becomes candidate or leader without an election."""
+    """Returns the violation for an illegal change of role within one term.
+
+    The server either runs for election without raising its term, or becomes leader without being a
+    candidate.
+    """
     if role == "candidate":
         description = f"runs for election without raising its term {term}"
         return BrokenRuleError("terms_come_from_elections", description, line)

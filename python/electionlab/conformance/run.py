@@ -39,11 +39,11 @@ MISSING = {
     "restarts": "any event may be missing, even a restart",
 }
 _MAX_BYTES = 256_000_000
-#: Missing lines can cause a false violation shortly before they are first noticed. So a violation
-#: may be dismissed if it comes at most this many lines before the first sign of missing lines.
+#: A distance in trace lines. Missing lines can cause a false violation shortly before the first
+#: sign that they are missing. So a violation within this distance before that sign may be ignored.
 _NEAR = 200
-#: The rules that a few missing lines can appear to break. Such a false violation may come before
-#: any other sign that lines are missing.
+#: The Raft rules that a valid run can appear to break if a few of its trace lines are missing. Such
+#: a false violation may come before any other sign of the missing lines.
 _LIKE_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
@@ -242,8 +242,9 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
         try:
             replay.judge(e)
         except BrokenRuleError as broken:
-            # The replay may have excused an earlier violation of the same rule, because a line
-            # might have been missing. If so, report that earlier violation instead.
+            # The replay may have tolerated an earlier violation of the same rule, assuming that a
+            # trace line was missing. The rule is now certainly broken, so report that earlier
+            # violation instead.
             same = (first for first in replay.excused if first.rule == broken.rule)
             return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
     if not replay.excused:

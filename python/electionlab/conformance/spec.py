@@ -1,11 +1,12 @@
-"""Decides what a Raft server may do by running the engine's own Raft on small examples.
+"""Decides what a Raft server may do by running electionlab's own Raft on small examples.
 
-Each function puts one node of an `electionlab.RaftLog` cluster into some state and gives it one
-input. The function then inspects the result, or the invariants that the engine reports as broken.
+Each function puts one node of a simulated `electionlab.RaftLog` cluster into some state and gives
+it one input. The function then inspects the node's reaction, or checks whether an invariant is
+broken.
 
-Raft's rules depend only on the order of terms and indexes, so the functions replace these numbers
-with their ranks. Even a long recorded run then needs only a few hundred different examples, whose
-results are cached.
+Raft only compares terms and indexes, so their exact values do not matter. The functions therefore
+replace them with small numbers in the same order. Even a long recorded run then needs only a few
+hundred different examples, whose results are cached.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def _adopts(term: int) -> bool:
 
 
 def adopts(own: int, term: int) -> bool:
-    """Whether a server in term ``own`` ends up in ``term`` when a message of ``term`` arrives."""
+    """Whether a server in term ``own`` is in ``term`` after it receives a message of that term."""
     return _adopts(_rank(term, own))
 
 
@@ -97,7 +98,11 @@ def grants_log(own: tuple[int, int], theirs: tuple[int, int]) -> bool:
 
 
 class Appended(NamedTuple):
-    """A follower's log after it accepts entries, and the indexes it may acknowledge and commit."""
+    """The result of a follower accepting entries from its leader.
+
+    ``log`` is the follower's new log. ``acknowledged`` and ``commit`` are the highest indexes that
+    the follower may acknowledge and commit.
+    """
 
     log: Log
     acknowledged: int
@@ -120,10 +125,13 @@ def _appends(
 
 
 def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
-    """Returns a follower's state after its leader's message, or None if it rejects the message.
+    """Simulates a follower with the log ``own`` that receives a message from its leader.
 
-    To keep the simulated log short, each stretch of entries between two relevant indexes becomes a
-    single entry. That entry has term 2 if it matches the leader's log, and term 1 otherwise.
+    Returns the follower's new state, or None if the follower rejects the message.
+
+    Only a few log indexes matter, such as the commit index and the end of the log. To keep the
+    simulated log short, all entries between two such indexes are merged into one entry. That entry
+    has term 2 if it matches the leader's log, and term 1 otherwise.
     """
     previous, commit = message.at or 0, message.commit or 0
     end = previous + message.entries
@@ -156,7 +164,10 @@ def commits_old_entry() -> bool:
 
 @_cached
 def _holds(invariant: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> bool:
-    """Whether an engine invariant holds for nodes given as (role, term, log, commit index)."""
+    """Whether an invariant holds in a simulated cluster whose nodes have the given states.
+
+    Each state is (role, term, the terms of the log entries, commit index).
+    """
     cluster = _prepared(RaftLog(2), 1, current_term=1)
     for node, (role, term, log, commit) in enumerate(nodes, start=1):
         cluster.set_state(
@@ -172,7 +183,7 @@ def may_share_term() -> bool:
 
 
 def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
-    """Whether a server may lead ``term``, given an entry that was committed in ``commit_term``.
+    """Whether a server may lead ``term`` if some entry was committed in ``commit_term``.
 
     ``has_entry`` says whether the server's log contains that entry.
     """
@@ -253,8 +264,9 @@ class Quorums(NamedTuple):
         """
         node, nodes = self._id(server), max(len(self.servers), 2)
         quorum = json.loads(self.quorum) if len(self.servers) > 1 else "majority"
-        # Skip the check that quorums overlap. The quorum was already validated for the voters, but
-        # this cluster may have more nodes than voters.
+        # Turn off the check that any two quorums overlap. The quorum sizes were already validated
+        # for the number of voters. This simulated cluster may have more nodes than voters, so the
+        # check could fail wrongly.
         if isinstance(quorum, dict):
             quorum["unsafe"] = True
         state.setdefault("configurations", [{"members": self._members(voters)}])
@@ -263,7 +275,10 @@ class Quorums(NamedTuple):
 
     @_cached
     def runs(self, server: str, voters: Voters) -> bool:
-        """Whether a server with the configuration ``voters`` runs for election on TimeoutNow."""
+        """Whether a server with the configuration ``voters`` is allowed to run for election.
+
+        The simulated server is asked to run by a TimeoutNow message.
+        """
         cluster, node, other = self._prepared(server, voters)
         _deliver(cluster, "TimeoutNow", other, node, term=2)
         return cluster.node(node).epoch == 3
@@ -273,8 +288,8 @@ class Quorums(NamedTuple):
         """Whether a candidate becomes leader once these servers have granted their votes."""
         cluster, node, other = self._prepared(server, voters)
         _deliver(cluster, "TimeoutNow", other, node, term=2)
-        # A server that is being removed may still be a candidate, although the engine would not
-        # start its election. Make it a candidate directly.
+        # The simulated server refuses to start an election if it is not a voter. But a real server
+        # that is being removed may still be a candidate, so set the role directly.
         if cluster.node(node).role == "follower":
             cluster.set_state(node, role="candidate", current_term=3)
         for voter in sorted(granted - {server}):

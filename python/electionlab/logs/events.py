@@ -140,7 +140,8 @@ class Format:
     def message(self, event: LogEvent) -> str:
         """Returns the message of an event's log line, for display.
 
-        The JSON fields that the matching rule reads are appended, and so is any Java exception.
+        For a JSON line, the fields that the event was read from are appended to the message. A Java
+        exception that belongs to the event is appended too.
         """
         for rule in (r for rules in self.rules.values() for r in rules if r.kind == event.kind):
             if rule.keyword in event.text and (line := split(event.text, rule.keyword, 2000)):

@@ -77,8 +77,8 @@ def duration(text: str) -> float:
 def split(text: str, keyword: str, year: int) -> Line | None:
     """Parses a log line. Returns None if the line is damaged or its message lacks ``keyword``.
 
-    A keyword inside quotes does not count, because servers quote text that clients send them.
-    ``year`` completes syslog timestamps, which have no year.
+    A keyword inside quotes does not count, because quoted text may come from a client rather than
+    from the server. ``year`` is used for syslog timestamps, which have no year.
     """
     try:
         text = COLOUR.sub("", text).rstrip()

@@ -19,13 +19,14 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: The limit on repeated log lines. Of the lines with the same keyword, only the first `KEPT` and
-#: the last `KEPT` are kept. The count starts again at each server start or leader change.
+#: The limit on repeated log lines. If many lines contain the same keyword, the scanner keeps only
+#: this many at the start and this many at the end. The count starts again at each server start or
+#: leader change.
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
-#: A restart or a change of role resets the count of repeated log lines (see `KEPT`), but at most
-#: this many times under one leader. Without this limit, the log of a member that restarts endlessly
-#: would fill the memory.
+#: How many times the count of repeated log lines (see `KEPT`) may be reset while the leader stays
+#: the same. Each restart or change of role resets that count. The limit keeps the log of an
+#: endlessly restarting member from filling the memory.
 _MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
@@ -149,9 +150,9 @@ class _Scanner:
 
     def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
         """Parses a line, stores its events, and returns whether there were any."""
-        # A log line that was seen before may still be a new event, because another member can write
-        # an identical line. So skip repeated lines only after ten in a row. That many repeats mean
-        # that part of the log was exported twice.
+        # Skip duplicate log lines, which appear when part of a log was exported twice. A few
+        # duplicates may be real events, because two members can write identical lines. So start
+        # skipping only after ten duplicates in a row.
         key = hash((word, line))
         self._repeats += key in self._seen
         if key in self._seen and self._repeats > 10:

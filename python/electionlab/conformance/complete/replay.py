@@ -1,8 +1,9 @@
 """Checks a complete recording of a Raft run by tracking the servers' states event by event.
 
-Each recorded server is compared with the engine's own Raft. The server may always do less: it may
-ignore a message, refuse a request, step down or commit late. A violation is reported only if the
-server does something that the engine's Raft would not do in the same state.
+Each recorded server is compared with electionlab's own Raft implementation. A violation is reported
+only if the server does something that this implementation would not do in the same state. Doing
+less is always allowed, so a server may ignore a message, refuse a request, step down or commit
+late.
 """
 
 from __future__ import annotations
@@ -163,8 +164,8 @@ class Replay:
             raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
         runs = e.role != "follower"
         # A follower may enter any term that already exists, because it may have learned of the term
-        # from an unrecorded message, such as a refused PreVote. Only a candidate may create the
-        # next term.
+        # from an unrecorded message, such as a refused PreVote. Only a candidate may start a new
+        # term, and that term must be exactly one above the highest existing term.
         if term - runs > self._highest_term:
             description = (
                 f"enters term {term}, but no election has gone beyond term {self._highest_term}"
@@ -232,9 +233,10 @@ class Replay:
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
     def _needs_quorum(self, s: _Server, e: RaftEvent, count: Callable[[], None]) -> None:
-        """Calls ``count``, which raises `BrokenRuleError` if the server lacks a quorum.
+        """Checks that a server has a quorum by calling ``count``, which raises if it has none.
 
-        In lenient mode, a failed check is repeated as if all replies in flight had arrived.
+        In lenient mode, the recording may lack the arrival of a reply. So a failed check is
+        repeated as if all replies in flight had arrived.
         """
         try:
             count()
@@ -276,7 +278,7 @@ class Replay:
         return BrokenRuleError(rule, description, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
-        """Applies the leader's message that the server is handling, if any, to the server's log."""
+        """Updates a follower's log with the leader's message that it is handling, if any."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
@@ -296,9 +298,10 @@ class Replay:
             raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
         if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
-            # The terms of these log entries are unknown, so the follower's entries may have
-            # conflicted with the leader's. The recorded log length matches what a conflict would
-            # leave, so assume a conflict and adopt the leader's log.
+            # The terms of these log entries are unknown, so the replay cannot tell whether the
+            # follower's entries conflicted with the leader's. The follower's recorded log ends
+            # exactly where the message ends, as it would after a conflict. So assume a conflict,
+            # and use the leader's log.
             log = leaders.prefix(end)
         if log != s.log:
             s.log = log
@@ -376,8 +379,9 @@ class Replay:
             raise rules.false_message(m, claim)
         if m.ok and m.receiver in self._servers:
             self._servers[m.receiver].in_flight.add(m)
-        # If the server sends the same message several times, track only the first copy. An arrival
-        # proves only that one copy was sent, and that may have been the first.
+        # If the server sends identical messages, track only the first one. The replay cannot tell
+        # which of them arrives, so it assumes the first, which proves the least about the sender's
+        # disk.
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
@@ -398,9 +402,9 @@ class Replay:
             raise BrokenRuleError("newer_term_adopted", description, asked.line)
         if m.ok and m.kind == "VoteReply":
             self._grant(s, e, m.receiver)
-        # Check an acknowledgement only if it goes beyond the follower's commit index. Every later
-        # leader has the committed entries, so etcd acknowledges those entries without comparing
-        # them.
+        # A follower must compare entries with the leader's before it acknowledges them. Committed
+        # entries are exempt, because every later leader has them and etcd acknowledges them without
+        # comparing. So check only acknowledgements beyond the follower's commit index.
         elif (
             m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
         ):
@@ -425,9 +429,9 @@ class Replay:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
             s.restored_commit = max(s.restored_commit, s.commit)
         elif e.last is not None:
-            # An application may install a snapshot without telling the Raft library. So if the
-            # server never had a log of the restored length, assume a log whose entries have unknown
-            # terms.
+            # Find the log that the server restarts with. The server may never have had a log this
+            # long, because an application can install a snapshot without telling the Raft library.
+            # In that case, assume a log whose entries have unknown terms.
             log = s.storage.find_log(e.last) or Log().extended(e.last, None)
         if term is not None:
             s.storage.restore_vote(term, vote, e.line)
@@ -469,8 +473,9 @@ class Replay:
             raise BrokenRuleError("read_after_own_commit", description)
 
     def _change(self, s: _Server, e: RaftEvent) -> None:
-        # In etcd, a membership change takes effect only when it is applied, so the leader may begin
-        # one before it has committed an entry of its own term.
+        # Raft normally forbids a leader to begin a membership change before it has committed an
+        # entry of its own term. etcd is exempt, because its changes take effect only when they are
+        # applied.
         on_apply = self._record.voters is None
         before, changing = self._voters(s), s.change > s.commit
         reason = ""

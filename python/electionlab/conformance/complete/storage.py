@@ -1,9 +1,9 @@
-"""Tracks which states a server may find on its disk after a crash.
+"""Tracks which states a Raft server may find on its disk after a crash.
 
 A recorded run shows when a server's state changes, but not when the change reaches the disk. A
-restart may therefore restore any state from the last certainly stored one onwards. Some messages
-are sent only after the sender's state is on disk, so the arrival of such a message proves that the
-state was stored.
+restart may therefore restore the last state that is known to be stored, or any later state. A state
+is known to be stored once a message has arrived that the server sends only after writing that state
+to disk.
 """
 
 from __future__ import annotations
@@ -69,9 +69,10 @@ class Storage:
         )
 
     def find_log(self, last: int) -> Log | None:
-        """Returns the log of length ``last`` that a restart restores, or None if none fits.
+        """Returns the log that the server has if it restarts with ``last`` entries.
 
-        If several logs fit, the entries in which they differ get an unknown term.
+        Returns None if every log that could be on its disk is shorter. If several logs could be on
+        its disk, the entries in which they differ get an unknown term.
         """
         logs = [state.log for state in self.states[self._stored :] if state.log.last >= last]
         if not logs:

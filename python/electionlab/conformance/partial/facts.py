@@ -28,7 +28,7 @@ from electionlab.conformance.rules import BrokenRuleError, at
 
 @dataclasses.dataclass(slots=True)
 class _Memory:
-    """The state that a Raft server must not forget.
+    """The state that a Raft server must remember, according to its recorded events so far.
 
     Most fields are pairs of a value and the input line that shows the value.
     """
@@ -36,8 +36,9 @@ class _Memory:
     term: tuple[int, int] = (0, 0)
     vote: tuple[str, int] = (NOBODY, 0)
     role: tuple[str, int] | None = None
-    # The number of log entries that the server must keep in this term, and the input line that
-    # proves it. A server must keep the entries that it has acknowledged or has held as leader.
+    # The minimum length of the server's log for the rest of this term, and the input line that
+    # proves it. Within a term, a server must keep the entries that it has acknowledged or has held
+    # as leader.
     kept: tuple[int, int] = (0, 0)
     commit: int = 0
 
@@ -86,8 +87,9 @@ class Setting(NamedTuple):
             started.add(e.server)
         voters = record.voters if record.fixed else None
         every_vote = record.format == "text" and missing == "nothing"
-        # Assume that the servers in the text log are the only voters. This assumption cannot cause
-        # a false violation, because further servers would only make the quorum larger.
+        # The cluster's size is unknown, so assume that the servers in the text log are the only
+        # voters. This cannot cause a false violation, because more voters would only make a quorum
+        # harder to reach.
         if every_vote and not voters:
             voters = tuple(sorted(started)), ()
         return Setting(record, missing, restarts, supporters, every_vote, voters)
@@ -145,15 +147,15 @@ class Facts:
         return None if inherited and inherited[0] != ends[0].at else ends[0]
 
     def _forget(self, e: RaftEvent) -> None:
-        """Rolls a server's known state back to its disk state if it may have just restarted."""
+        """Discards a server's unstored state if the server may have restarted just before ``e``."""
         memory, stored = self._memory[e.server], self._stored[e.server]
         if e.kind in ("crash", "restart"):
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
         elif self._hidden_restarts and memory.term != stored.term:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
-        # A restart may be missing from the recording, so assume that one happened here. The
-        # exception is a server that is candidate or leader in its stored term, because a restart
-        # would have made it a follower.
+        # Restarts may be missing from the recording, so assume that the server has just restarted.
+        # Skip this if the event shows a candidate or leader in the stored term, because a server
+        # always restarts as a follower.
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
@@ -188,9 +190,9 @@ class Facts:
             return e.kind == "stored"
         if e.kind == "receive":
             return m.sender == e.server and m.term == e.term
-        # The arrival of this message proves that its sender's state was on disk. This holds only if
-        # messages have unique numbers, because otherwise an identical message, sent after a
-        # restart, may have arrived instead.
+        # This message is sent only after the sender's state is on disk, so its arrival proves that
+        # the state was stored. The proof needs a unique message number. Without one, the message
+        # that arrived may be an identical one that was sent after a restart.
         return m.number is not None and m in self._arrived
 
     def _message(self, e: RaftEvent, m: Message) -> None:

@@ -58,7 +58,10 @@ class History:
         return term in self._most and index > self._most[term][0]
 
     def newest(self, term: int, index: int, line: int = 0) -> Entry:
-        """Returns the last entry up to ``index`` that the leader of ``term`` is known to have."""
+        """Returns the newest known entry in the log of the leader of ``term``.
+
+        Only entries at or before ``index`` are considered.
+        """
         while not self.is_own(term, index):
             self._budget.spend()
             if term not in self._parent:
@@ -124,7 +127,8 @@ class History:
     def _has(self, term: int, entry: Entry) -> None:
         """Records that the leader of ``term`` has ``entry`` in its log.
 
-        The same is recorded for the earlier leaders through which it inherited the entry.
+        If the leader inherited the entry, the earlier leaders that passed it on had it too, so the
+        entry is also recorded for them.
         """
         if entry.at == 0:
             return

@@ -1,8 +1,9 @@
-"""Puts the servers' events into one order, and supplies the missing votes and acknowledgements.
+"""Puts all servers' recorded events into one order that Raft allows.
 
+The recording may lack votes and acknowledgements, so these are assumed wherever they were possible.
 An event is added to the order as soon as all its causes are possible. For example, a leader's first
-event needs a quorum of votes. So it waits until enough servers have advanced to a position in their
-own events where they could have voted for it.
+event needs a quorum of votes. So that event waits until enough servers have reached a point in
+their own events where they could have voted for the leader.
 
 Adding an event never makes a cause impossible, so there is no need to backtrack. If every server
 has to wait, then no order and no choice of quorums explains the recorded events.
@@ -23,7 +24,7 @@ from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no
 
 
 class _Gap(NamedTuple):
-    """The position in a server's recorded events where it can take an unrecorded action.
+    """The earliest point at which a server could have taken an action that was not recorded.
 
     An example of such an action is a vote. If ``possible`` is True, the action can happen after the
     input line ``line``. If ``possible`` is False, that line rules the action out.
@@ -69,9 +70,10 @@ class Schedule:
             before = dict(self._placed)
             waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
             if waits and before == self._placed:
-                # No server can proceed, and each one has a violation to report. Choose the
-                # violation whose blocking line comes last in the input, because that violation is
-                # the reason why the other servers are stuck.
+                # Every remaining server is waiting for a cause that cannot happen, so the run is
+                # invalid. Each server offers a violation, with the input line that blocks it.
+                # Report the violation whose blocking line comes last, because the other servers are
+                # stuck only as a consequence.
                 raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
             runs = {server: runs[server] for server in waits}
             self._budget.spend(len(runs))
@@ -156,7 +158,7 @@ class Schedule:
         return frozenset(server for server, gap in gaps.items() if self._reached(server, gap))
 
     def _gap_in(self, server: str, term: int, line: int) -> _Gap:
-        """Returns the first position from ``line`` on at which a server can be in ``term``."""
+        """Returns the first point, at or after ``line``, at which a server can be in ``term``."""
         timeline = self._timelines[server]
         line = max(line, timeline.terms.last_below(term))
         return _Gap(line, not timeline.has_left(term, line))
@@ -171,8 +173,9 @@ class Schedule:
         return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
 
     def _candidacy_gap(self, server: str, term: int) -> _Gap:
-        # A candidate may ask for votes before it has stored its own vote, so a crash can erase its
-        # candidacy. A server that restarts may therefore have run at any time.
+        # A candidate may ask for votes before it has stored its new term and vote, so a crash can
+        # erase every sign that it ran. A server that restarts may therefore have run for election
+        # at any time.
         restarts = self._timelines[server].last_restart
         return _Gap(0) if restarts else self._vote_gap(server, term, server)
 
@@ -225,13 +228,15 @@ class Schedule:
         count = bisect.bisect(held, (term,))
         if count and held[count - 1][1].at:
             since, entry = held[count - 1]
-            # The voter is certain to still have the entry only if every leader since then had it
-            # too. A leader without the entry could have overwritten it.
+            # The voter had this entry in the earlier term `since`. A later leader without the entry
+            # could have overwritten it. So count the entry only if every leader since then had it
+            # too.
             if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
                 yield entry
-        # Also count an entry of an earlier term if the voter is seen with it later in this term.
-        # This is safe in both possible cases. Either the voter already had the entry when it voted,
-        # or the winner sent it, and then the entry is no newer than the winner's log.
+        # The voter may be seen later in this term with an entry from an earlier term. Count that
+        # entry too. If the voter had the entry when it voted, counting it is correct. Otherwise the
+        # entry came from the winner, so it is no newer than the winner's log and cannot cause a
+        # false violation.
         later = self._timelines[voter].holds.get(term)
         if later and later.term < term and self._leader(term) == to:
             yield later
@@ -307,9 +312,9 @@ class Schedule:
 
     def _acknowledged(self, m: Message) -> _Wait:
         timeline, index = self._timelines[m.sender], m.at or 0
-        # The sender must keep the entries that it acknowledged for the rest of this term. In later
-        # terms it must keep only the committed entries, because a new leader may replace
-        # uncommitted ones.
+        # Find the earliest point at which the sender can have sent this acknowledgement. From that
+        # point on, the sender must have all acknowledged entries until the term ends. In later
+        # terms it must still have the committed ones, but a new leader may replace the others.
         kept = min(index, self._history.committed.get(m.term, 0))
         line = max(timeline.lasts_in[m.term].last_below(index), timeline.lasts.last_below(kept))
         gap = self._gap_in(m.sender, m.term, line)

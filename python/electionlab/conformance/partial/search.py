@@ -18,8 +18,9 @@ from electionlab.conformance.partial.schedule import Schedule
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
-#: To locate a contradiction, the search first tries only this many events before and after the
-#: event that revealed the contradiction. This range is usually large enough.
+#: When the search finds a contradiction, it looks for the first event that cannot be explained. To
+#: save time, it first looks only this many events before and after the contradiction, which is
+#: usually enough.
 _NEAR = 3000
 
 
@@ -28,8 +29,8 @@ def explain(
 ) -> list[str]:
     """Searches for a valid Raft run that fits one cluster's recorded events.
 
-    Some elections are possible only with votes that were not recorded. Returns a description of
-    each such election.
+    Returns one sentence for each election that the winner could have won only with votes that are
+    missing from the recording.
 
     Raises:
         BrokenRuleError: No valid run fits. The error's line is the end of the shortest slice of
@@ -47,13 +48,14 @@ def explain(
 class _Search:
     """Finds the first recorded event that no valid Raft run can explain.
 
-    It searches slices of the event list. Each slice can be searched on its own, because a slice is
-    just another recording with missing events.
+    It repeats the search on shorter and shorter slices of the event list. This is sound because the
+    search tolerates missing events, and a slice is just a recording with more events missing.
     """
 
     def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
-        # The end index of the shortest slice of events found so far that no valid run explains.
+        # The end index of the shortest failing slice of events found so far. A slice fails if no
+        # valid Raft run explains it.
         self._end = len(events)
         self._broken: BrokenRuleError
         self.elections: list[str] = []

@@ -1,7 +1,7 @@
-"""Indexes one server's recorded events, to find where an unrecorded vote or reply can fit.
+"""Indexes one server's recorded events, to find when it could have sent an unrecorded reply.
 
-A server stores a vote or an acknowledgement on disk before it sends the message, so no crash can
-undo it. The message must therefore have been sent after the last recorded event in which the server
+A server stores its vote or new entries on disk before it replies, so it still has them after any
+crash. An unrecorded reply must therefore come after the last recorded event in which the server
 lacks that vote or those entries.
 """
 
@@ -20,8 +20,8 @@ class Series:
     __slots__ = ("_lines", "values")
 
     def __init__(self) -> None:
-        #: Only values that are smaller than all later ones are kept. The list is therefore sorted,
-        #: and `last_below` can bisect it.
+        #: The recorded values, oldest first. A value is dropped when a later value is smaller or
+        #: equal. The list is therefore sorted, so `last_below` can use binary search.
         self.values: list[int] = []
         self._lines: list[int] = []
 
@@ -80,9 +80,10 @@ class Campaign:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
-        # The voters are the same in this event and the previous one, but they could have changed
-        # and changed back in between. Such a change would need a new log entry. So return the
-        # voters only if the commit includes no entry that was appended since the previous event.
+        # Return the voters only if they are certainly the ones that were counted for this commit.
+        # They are the same in this event and the previous one, but they could have changed and
+        # changed back in between. That would need new log entries, so require that the commit
+        # includes no entry appended since the previous event.
         return e.voters if commit <= (before.last or 0) else None
 
 
@@ -120,7 +121,7 @@ class ServerTimeline:
         self._leading: int | None = None
 
     def has_left(self, term: int, line: int) -> bool:
-        """Whether the server has a term above ``term`` on disk by the input line ``line``."""
+        """Whether the server has stored a term higher than ``term`` by input line ``line``."""
         later = bisect.bisect(self._durable_terms, (term + 1, 0))
         return later < len(self._durable_terms) and self._durable_terms[later][1] <= line
 

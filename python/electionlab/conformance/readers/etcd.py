@@ -29,23 +29,23 @@ _KINDS = {
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
 _EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
-#: The etcd trace events in which a server's Raft log may have grown since its previous event.
-#: Growth in any other event means that trace lines are missing.
+#: The names of the etcd trace events that may show a longer Raft log than the server's previous
+#: event did. If any other event shows a longer log, trace lines are missing.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
-#: The keys are the etcd trace events that are caused by a reply. Each value starts with the kind of
-#: that reply. The rest of the value lists the events that may directly precede the key in a
+#: The etcd trace events that a server logs only after it has received a reply. Each event's name
+#: maps to a tuple: first the kind of reply, then the events that may come directly before it in a
 #: complete trace.
 _CAUSES = {
     "BecomeLeader": ("VoteReply", "ReceiveRequestVoteResponse"),
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
-#: The reader assumes that restarts may be missing from a trace only if it finds more than this many
-#: signs of missing lines. A single wrong line can already produce this many signs.
+#: The number of signs of missing lines that a single wrong trace line can produce. If the reader
+#: finds more signs than this, it assumes that even restarts may be missing from the trace.
 _FEW_GAPS = 2
 
 
 def read(lines: Iterable[bytes]) -> Record:
-    """Reads the lines that are tagged "trace".
+    """Reads an etcd state trace from the JSON lines whose "tag" field is "trace".
 
     Raises:
         ValueError: A field has the wrong type, or there is no such line.
@@ -130,8 +130,8 @@ class _Reader:
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, RaftEvent] = {}
-        # The keys are the servers that have received a request and not yet replied. Each value is
-        # the request, and whether Raft requires a reply to it.
+        # For each server, the request that it has received but not yet answered. Each value is (the
+        # request, whether Raft requires an answer).
         self._unanswered: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
         self._sent: set[Message] = set()
@@ -213,15 +213,16 @@ class _Reader:
         elif kind == "VoteReply":
             m, needed = Message(*head, ok), (ok,)
             if sends and ok and other != e.server:
-                # etcd queues the reply before it records its vote, so the vote in this trace line
-                # is out of date. Ignore it.
+                # etcd traces a granted vote's reply before it updates its own `vote` field. So the
+                # field in this trace line is out of date. Ignore it.
                 e.vote = None
         else:
             m = Message(*head)
         e.kind, e.message = "send" if sends else "receive", m
-        # `durable` means that the message is sent only after the sender's disk write. That is
-        # certain only for vote replies and append replies. A leader is an exception, because it may
-        # send any message to another server before its write ends.
+        # `durable` means that the message is sent only after the sender's state is on disk. etcd
+        # guarantees this only for vote replies and append replies. Even these are not guaranteed
+        # when a leader sends them to another server, because a leader may send before its disk
+        # write ends.
         e.durable = kind in ("VoteReply", "AppendReply") and (
             e.role != "leader" or other == e.server
         )
@@ -254,9 +255,10 @@ class _Reader:
             (replies.add if e.kind == "send" else replies.discard)(m)
 
     def _answers(self, reply: Message, request: Message) -> bool:
-        """Whether ``reply`` can be the answer to ``request``.
+        """Whether ``reply`` can be the answer to ``request``, which the server received last.
 
-        If it cannot, it answers another request whose arrival is missing from the trace.
+        If the result is False, the reply belongs to another request, and the trace lacks the line
+        in which that request arrived.
         """
         votes = reply.kind == "VoteReply"
         if reply.receiver != request.sender or votes != (request.kind == "VoteRequest"):

@@ -27,9 +27,9 @@ _NEEDED = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
-#: A trace does not contain the servers' logs, but Raft writes a trace note when a log, role or vote
-#: changes. The keys are the ids of these notes. Each value is the kind of change, and the name of
-#: the note's field that holds the term, index or node.
+#: An electionlab trace does not contain the servers' Raft logs, but the protocol writes a trace
+#: note whenever a log, role or vote changes. This table maps the id of each such note to a pair:
+#: the kind of change, and the note's field that holds the term, index or node.
 _NOTES = {
     "adopts_term": ("follower", "term"),
     "leads_term": ("leader", "term"),
@@ -81,8 +81,9 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     if record.gap:
         record.missing = "restarts"
         if '"action": "duplicate"' in json.dumps(header):
-            # The network in this run duplicates messages. If the trace row of an original message
-            # is missing, its late copy looks like a newly sent message. So ignore all send events.
+            # The network in this run duplicates messages, and some trace rows are missing. If the
+            # row that sends a message is missing, a later duplicate looks like a new message from
+            # that server. Send events are therefore unreliable, so ignore them all.
             for e in record.events:
                 if e.kind == "send":
                     e.kind, e.message = "state", None
@@ -152,9 +153,8 @@ class _Reader:
         #: Each server's disk writes since its last start, as (completion time, line in the trace
         #: file).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
-        #: The keys are the servers that restarted with an empty disk and have shown no term since.
-        #: Each value is the server's restart event, which is treated as a crash until the server
-        #: shows a term again.
+        #: The restart events of servers that lost their disk, by server. Such a restart is treated
+        #: as a crash until the server reports a term again, and is then removed from this dict.
         self._retired: dict[str, RaftEvent] = {}
         self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
@@ -206,8 +206,9 @@ class _Reader:
             e.kind = "write"
             self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
         elif kind == "violation" and "note" not in row and row.get("invariant") in RULES:
-            # Keep only violations without a "note" field. A violation with that field reports two
-            # leaders, and the other trace rows already show that.
+            # The simulator reported a broken invariant. Keep the report only if it has no "note"
+            # field. A report with a note is about two leaders, which the check also finds from the
+            # other trace rows.
             e.kind, e.detail = "broken", row["invariant"]
         return e.kind != "state" or e.role is not None
 

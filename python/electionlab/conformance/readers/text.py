@@ -142,8 +142,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     elif vote:
         e.vote = NOBODY
     peer = _name(fields.get("to" if word == "grant" else "from", ""))
-    # A starting server may print term 0 before it has read its disk. So treat term 0 as a restart
-    # with an unknown term.
+    # A starting server may print term 0 before it has read its real term from disk. So treat a line
+    # with term 0 as a restart, and leave the term unknown.
     if word == "start" or (word in ("follower", "stored") and e.term == 0):
         e.kind, e.role, e.term = "restart", "follower", e.term or None
     elif word == "grant":
