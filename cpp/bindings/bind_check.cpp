@@ -152,10 +152,10 @@ class BoundReport {
         }
         return all;
     }
-    /// Returns the states along a run that the checker found, beginning with the first state. `of`
-    /// names the kind of run, and `number` selects one of several such runs. A "violation" violates
-    /// an invariant, and a "witness" reaches a requested condition. "prefix" and "cycle" are the
-    /// two parts of a liveness counterexample.
+    /// Returns the states of a run that the checker found, in order. `of` selects the run:
+    /// "violation" (it breaks an invariant), "witness" (it reaches a requested condition), or the
+    /// "prefix" or "cycle" of a liveness counterexample. `number` is the index of the violation or
+    /// witness.
     [[nodiscard]] py::list states(std::size_t number, const std::string& of) {
         const auto& found = report_->result();
         const auto& lasso = report_->liveness().counterexample;
@@ -170,7 +170,8 @@ class BoundReport {
         return list;
     }
 
-    /// Returns the `limit` states nearest to the initial state and the transitions between them.
+    /// Returns a graph of the `limit` states that are nearest to the initial state. The graph
+    /// includes the transitions between these states.
     [[nodiscard]] py::dict graph(std::int64_t limit) {
         if (limit < 1 || limit > 100'000) {
             invalid("limit", std::to_string(limit), "must be a whole number from 1 to 100000");

@@ -10,9 +10,9 @@ namespace {
 
 class Copier {
  public:
-    /// Returns a deep copy of `value`, or null if this class cannot copy it. The copier uses
-    /// reference counts to detect objects that may occur several times in the data. `owners` is the
-    /// reference count that `value` has if it occurs only once.
+    /// Returns a deep copy of `value`, or null if this class cannot copy it. `owners` is the
+    /// expected reference count of `value`. A higher count means that `value` may occur more than
+    /// once in the data.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);

@@ -1,10 +1,9 @@
 // Adapts a protocol written in Python to the interface that the engine uses for every protocol.
 //
-// The Python object's method `_handle` processes one input on a copy of the node's state. It
-// returns the new state and the effects as plain tuples, which this adapter converts to C++ types.
-// States and messages are shared references to objects that are never changed in place, so copying
-// a node is cheap and safe. Every call needs the GIL, so a cluster of such a protocol holds the GIL
-// while it runs.
+// The Python method `_handle` processes one input on a copy of the node's state. It returns the new
+// state and the effects as plain tuples, and this adapter converts them to C++ types. States and
+// messages are never changed in place, so copies of a node can safely share them. Every call needs
+// the GIL, so a cluster that runs a Python protocol holds the GIL throughout the run.
 #pragma once
 
 #include <cstdint>

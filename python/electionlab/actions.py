@@ -150,7 +150,7 @@ def _action(kind: str, **entries: Any) -> Action:
 
 
 def _lose_disk_entry(lose_disk: bool) -> Any:
-    """Returns the value that a crash or restart action stores for its argument ``lose_disk``.
+    """Converts the argument ``lose_disk`` to the value that an action stores.
 
     False is the default, so it becomes None and the action omits it. Any other value is returned
     unchanged, so that the engine can reject a value that is not a boolean.

@@ -168,9 +168,9 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
         if count < before or not count.is_integer():
             raise bad
         end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        # Add two points to the cumulative distribution for each non-empty bucket, one for each end.
-        # A bucket ends at the same probability at which the next bucket starts, but the keys of
-        # `times` must differ. So move each point into its bucket by a quarter of a sample.
+        # Add the start and the end of each non-empty bucket to the cumulative distribution. The
+        # keys of `times` are probabilities and must be unique, but one bucket ends where the next
+        # starts. So move both points inwards by 0.25 / `total`.
         if count > before:
             times[(before + 0.25) / total] = start
             times[(count - 0.25) / total] = end

@@ -85,7 +85,9 @@ def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """A scenario for a parameter sweep, which simulates it many times. Each run is a trial.
+    """A scenario that a parameter sweep simulates many times.
+
+    Each run is called a trial.
 
     The experiment defines which faults occur, when measuring starts, and when a trial ends.
 
@@ -235,7 +237,10 @@ class WithLeader(Experiment):
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
-        """Starts measuring at the fault. Skips simulations that still have a leader after it."""
+        """Starts measuring at the fault.
+
+        Skips a simulation if a node still leads after the fault.
+        """
         return 0, True
 
 
@@ -388,7 +393,7 @@ class RollingRestart(Experiment):
         return found
 
     def measured(self) -> tuple[int, bool]:
-        """Makes measuring start when the first node is shut down."""
+        """Starts the measurement when the first node is shut down."""
         return 0, False
 
 

@@ -1,9 +1,9 @@
 // The WebAssembly entry points for the debugger when it runs in a saved HTML page. Each instance of
 // the WebAssembly module holds one debugger session.
 //
-// The caller is web/engine.js. It builds a request on a stack of values, calls `answer`, and reads
-// the reply as JSON. This file handles "open" and "export", and the session handles all other
-// requests.
+// The caller, web/engine.js, builds a request by pushing values onto a stack. It then calls
+// `answer` and reads the reply as JSON. This file handles the requests "open" and "export". The
+// session handles all other requests.
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -151,9 +151,8 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
     } else if (point <= 15) {
         fixed.resize(point, '0');
     } else {
-        // Print this large number in fixed notation, with all its digits. If the digits do not fit
-        // into `text`, the truncated result is never used, because the scientific notation is then
-        // shorter.
+        // Print all digits of this large number. If `text` is too small, the digits are truncated.
+        // That is harmless, because the scientific notation is then shorter and is used instead.
         std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
         fixed = text;
     }

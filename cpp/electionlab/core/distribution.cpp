@@ -44,8 +44,8 @@ double positive_shape(Reader& in, std::string_view key) {
 
 struct Distribution::Table {
     std::vector<Duration> quantiles;
-    // For each quantile, the percentage of the distribution that lies below it. Only distributions
-    // of the kind `percentiles` use `percents`, `scores` and `logs`.
+    // For each quantile, the percentage of the distribution that lies below it. The fields
+    // `percents`, `scores` and `logs` are used only if the distribution's kind is `percentiles`.
     std::vector<double> percents{};
     // For each entry of `percents`, the matching z-score of the standard normal distribution.
     std::vector<double> scores{};

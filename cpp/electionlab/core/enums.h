@@ -28,8 +28,8 @@ constexpr std::string_view spelled() {
     return text.find(')') == std::string_view::npos ? text : std::string_view();
 }
 
-// A copy of the enumerator's name. `spelled` returns a view into a long function signature, and the
-// copy keeps that signature out of the binary.
+// A copy of the enumerator's name. Without the copy, the binary would contain the long function
+// signature from which `spelled` takes the name.
 template <auto Value>
 inline constexpr auto kept_name = [] {
     std::array<char, spelled<Value>().size()> name{};

@@ -1,6 +1,6 @@
-// Error handling. A caller's mistake throws `InvalidArgument`, and a bug in the engine fails an
-// `EL_ASSERT`. A safety violation in a simulated cluster, such as split brain, is a normal result
-// and throws nothing.
+// The engine throws `InvalidArgument` if a caller makes a mistake. It uses `EL_ASSERT` to catch its
+// own bugs. It throws nothing if a simulated cluster violates safety, for example by split brain,
+// because that is a normal result.
 #pragma once
 
 #include <cstdio>

@@ -64,8 +64,8 @@ class IdList::Pool {
         static thread_local Pool pool;
         return pool;
     }
-    // Whether this thread's pool still exists. A static list can be destroyed after the pool. Its
-    // block then goes to `operator delete` instead of back to the pool.
+    // Whether this thread's pool still exists. A static `IdList` may outlive the pool, and must
+    // then free its memory with `operator delete`.
     static bool& alive() {
         static thread_local bool alive = true;
         return alive;

@@ -51,8 +51,8 @@ struct Quorum {
     EL_FIELDS(Quorum, kind, needed, weights, sets, unsafe)
 
     static Quorum at_least(std::int64_t nodes) { return {Kind::at_least, nodes, {}, {}, false}; }
-    /// Creates a system in which a quorum needs a total weight of at least `least`. If `least` is
-    /// 0, a quorum needs more than half of the sum of all weights.
+    /// Creates a weighted quorum system. The weights of a quorum's nodes must add up to `least` or
+    /// more. If `least` is 0, they must add up to more than half of the total weight.
     static Quorum weighted(std::vector<std::int64_t> node_weights, std::int64_t least = 0);
     static Quorum of_sets(std::vector<IdList> quorums) {
         return {Kind::listed, 0, {}, std::move(quorums), false};
@@ -115,8 +115,8 @@ struct Quorum {
 };
 
 /// Returns whether every quorum of `a` intersects every quorum of `b`. The answer is exact for up
-/// to 20 nodes. Larger clusters have too many subsets to try, so the answer may be a false "no" if
-/// a system uses weights.
+/// to 20 nodes. Larger clusters have too many subsets to try. For them, the function may wrongly
+/// return false if `a` or `b` uses weights.
 bool intersect(const Quorum& a, const Quorum& b, NodeId nodes);
 
 }  // namespace electionlab

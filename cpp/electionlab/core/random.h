@@ -104,13 +104,13 @@ constexpr bool chance(std::uint64_t word, double p) {
     if (p <= 0) {
         return false;
     }
-    // Use only the top 53 bits of the word, because a double represents those exactly. The constant
+    // Use only the top 53 bits of the word, because a double can hold 53 bits exactly. The constant
     // is 2^53.
     return static_cast<double>(word >> 11) < p * 9007199254740992.0;
 }
 
-/// Maps a random 64-bit word to a uniform number between 0 and 1. The result is the midpoint of one
-/// of 2^52 equal subintervals, so it is never exactly 0 or 1.
+/// Maps a random 64-bit word to a uniform number between 0 and 1. It splits this range into 2^52
+/// equal parts and returns the midpoint of a part, so the result is never exactly 0 or 1.
 constexpr double open_unit(std::uint64_t word) {
     return (static_cast<double>(word >> 12) + 0.5) * (1.0 / 4503599627370496.0);
 }

@@ -65,8 +65,8 @@ template <class T>
 inline constexpr bool is_list<SharedList<T>> = true;
 }  // namespace detail
 
-/// A cache with one entry, for a function of a `SharedList`. It returns the cached result if it is
-/// called again with the same list, or with an unmodified copy of that list.
+/// Caches the latest result of a function that takes a `SharedList`. The result is reused for the
+/// same list, or for an unmodified copy of that list.
 template <class T, class Result>
 class ListCache {
  public:
@@ -74,8 +74,8 @@ class ListCache {
     const Result& of(const SharedList<T>& list, const Make& make) {
         if (!is_cached_ || !list.shares_with(list_)) {
             result_ = make(list);
-            // Keep a copy of the list, so that its storage stays allocated. The cache recognises a
-            // list by the address of its storage, so no other list may reuse that address.
+            // The cache recognises a list by the address of its storage. Keep a copy of the list,
+            // so that the storage stays allocated and no other list can get the same address.
             list_ = list;
             is_cached_ = true;
         }

@@ -92,7 +92,7 @@ class Reader {
 /// Formats a dictionary for use in a sentence, such as "term 3, last_log (term 1, index 4)".
 std::string in_words(const Value& dict);
 
-/// Formats a value for an error message, such as "3", "'text'" or "[1, 2]".
+/// Formats a value for an error message. Example results are "3", "'text'" and "[1, 2]".
 std::string show(const Value& value);
 
 }  // namespace electionlab

@@ -22,8 +22,8 @@ constexpr std::int64_t max_compared_rows = 200;
 constexpr std::int64_t key_interval = 128;
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
-// The animation ends if the next event is further in the future than this duration. The value must
-// equal FAR_MS in the JavaScript of the debugger's page.
+// The animation ends if the wait for the next event is longer than this. The value must equal
+// FAR_MS in the debugger's JavaScript.
 constexpr Duration far_future = seconds(10'000);
 constexpr const char* by_hand_note =
     "Nothing happens on its own here: choose a message or a timer.";
@@ -201,9 +201,8 @@ Value Session::answer(const Value& request) {
     for (Branch& each : branches_) {
         each.refresh();
     }
-    // Prepare the error message for an unknown request. The loop below appends the name of each
-    // valid request. "export" is listed here because it is valid too, although the session's caller
-    // handles it.
+    // Prepare the error message for an unknown request. The message lists all valid requests. The
+    // loop below adds every name except "export", which the session's caller handles.
     std::string error = "do=" + show(request["do"]) + ": must be one of export";
     try {
         for (const auto& [name, handler] : handlers) {
@@ -253,9 +252,8 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
 }
 
 // Validates and returns `request["event"]`, the number of the event that the debugger's page shows.
-// Normally that event must be part of the recorded run. But a running animation can be ahead of the
-// recorded run, so its requests may name a later event. Such requests are recognised by their key
-// `at_ms`.
+// Normally the event must be part of the recorded run. A request with the key `at_ms` may name a
+// later event, because it comes from an animation that can be ahead of the recorded run.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
     return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
@@ -411,9 +409,8 @@ Value::Dict Session::act(const Value& request) {
     }
 
     go_to(event);
-    // An action at a past event discards all later events. Save those events as a branch, so that
-    // the user can return to them. That is unnecessary if the request says that the user has never
-    // seen them.
+    // Applying an action in the past discards all later events. Save them as a branch, so that the
+    // user can return to them. Skip this if the user has never seen them.
     if (request["unseen"] != Value(true)) {
         save_later_events(true);
     }
@@ -465,8 +462,8 @@ Value::Dict Session::switch_to(const Value& request) {
 // --- inspecting the run --------------------------------------------------------------------------
 
 // Compares the current branch of the run with another branch. The reply holds a snapshot of the
-// other branch, which by default is taken at the current branch's simulated time. It also holds the
-// trace rows that each branch has added since the two diverged.
+// other branch, and the trace rows of both branches since they diverged. By default, the snapshot
+// is taken at the current branch's simulated time.
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];

@@ -23,8 +23,8 @@ namespace electionlab::debugger {
 /// effect immediately are allowed.
 std::vector<std::string> allowed_actions();
 
-/// Callbacks through which the program that embeds the debugger learns of new branches and events.
-/// The Python bindings need them, because they wrap each cluster in a Python object.
+/// Callbacks that tell the host program about new branches and events. The Python bindings need
+/// them to wrap each cluster in a Python object.
 struct Host {
     /// Copies the cluster of the current branch for a new branch.
     std::function<std::shared_ptr<Cluster>(Cluster&)> fork = [](Cluster& c) { return c.fork(); };
@@ -44,9 +44,9 @@ struct Branch {
     /// If set, the branch ends at this event, and any later events that its cluster has recorded
     /// are hidden. A fork or an undo sets this field, and the next new event clears it.
     std::optional<std::int64_t> end{};
-    /// Whether this branch holds events that an action displaced. When the user applies an action
-    /// at a past event, the later events are saved in a new branch with this flag. Undoing the
-    /// action switches back to that branch.
+    /// Whether this branch is a saved copy of events that an action replaced. When the user applies
+    /// an action at a past event, the debugger saves the later events in a new branch and sets this
+    /// flag. Undoing the action switches back to the saved branch.
     bool displaced = false;
     /// A counter that is incremented whenever the branch's trace changes.
     std::int64_t version = 0;

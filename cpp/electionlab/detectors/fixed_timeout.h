@@ -13,7 +13,7 @@
 namespace electionlab {
 
 struct FixedTimeout {
-    /// Returns the time until which the sender of a heartbeat that arrives at `now` is trusted.
+    /// Returns when the trust in a peer expires, given that its heartbeat arrived at `now`.
     static constexpr Instant trusted_until(Duration timeout, Instant now) { return now + timeout; }
 };
 

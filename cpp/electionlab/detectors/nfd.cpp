@@ -25,8 +25,8 @@ Instant NfdE::heard(std::int64_t number, Instant now, Duration eta, Duration alp
 }
 
 Instant NfdE::expected_arrival(std::int64_t i, Duration eta) const {
-    // Sum the differences from the first offset instead of the offsets themselves, because the
-    // differences are small and their sum cannot overflow.
+    // Subtract the first offset from each offset before summing. The differences are small, so
+    // their sum cannot overflow.
     std::int64_t sum = 0;
     for (const std::int64_t offset : offsets) {
         sum += offset - offsets[0];

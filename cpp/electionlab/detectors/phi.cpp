@@ -64,8 +64,8 @@ double phi_of_deviations(double z) {
 }
 
 double deviations_of_phi(double phi) {
-    // Find the number of standard deviations by bisection. The upper bound of 2200 is enough,
-    // because it corresponds to a phi above 1e6, which is the largest allowed threshold.
+    // Find the number of standard deviations by bisection. An upper bound of 2200 is enough,
+    // because phi there exceeds the largest allowed threshold (1e6).
     double low = -37, high = 2200;
     for (int step = 0; step < 60; ++step) {
         const double middle = low + (high - low) / 2;

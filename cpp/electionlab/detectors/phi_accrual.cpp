@@ -58,10 +58,9 @@ double PhiAccrual::phi(Instant now, const Options& options) const {
     return phi_of_deviations((silence - mean_ns()) / deviation_ns(options));
 }
 
-// Returns the time at which phi will reach the threshold if no further heartbeat arrives. Phi
-// reaches the threshold when the silence is `z` standard deviations longer than the mean gap plus
-// the acceptable pause. This length of silence is rounded up to whole nanoseconds, and clamped
-// between 1 ns and `longest_duration`.
+// Returns the time at which phi will reach the threshold if no further heartbeat arrives. This
+// happens after a silence of: mean gap + acceptable pause + `z` standard deviations. The sum is
+// rounded up to whole nanoseconds, and clamped between 1 ns and `longest_duration`.
 Instant PhiAccrual::trusted_until(const Options& options) const {
     const double z = static_cast<double>(nano_deviations) * 1e-9;
     const double wait =

@@ -25,7 +25,7 @@ namespace electionlab {
 struct PhiAccrual {
     struct Options {
         double threshold;           ///< the value of phi at which the peer is suspected
-        std::size_t window;         ///< how many recent gaps are kept
+        std::size_t window;         ///< how many recent gaps between heartbeats are kept
         Duration min_deviation;     ///< lower bound on the standard deviation of the gaps
         Duration acceptable_pause;  ///< added to the mean gap to tolerate ordinary pauses
         /// The gap between heartbeats that is assumed until real gaps have been measured.
@@ -35,18 +35,18 @@ struct PhiAccrual {
     Instant last;                    ///< time of the last heartbeat, or of the start of monitoring
     std::vector<std::int64_t> gaps;  ///< ring buffer of the last `window` gaps, in ns
     std::size_t oldest = 0;
-    /// The peer is suspected when its silence exceeds the expected gap by this number of standard
-    /// deviations. The number is stored multiplied by 1e9. `start` computes it from the threshold
-    /// for phi, and it is 0 until then.
+    /// The suspicion threshold in standard deviations, multiplied by 1e9. The peer is suspected
+    /// when its silence exceeds the expected gap by this threshold. The value is 0 until `start`
+    /// computes it from the threshold for phi.
     std::int64_t nano_deviations = 0;
 
     /// Starts to monitor a peer as if a heartbeat had just arrived. The history of gaps between
     /// heartbeats starts with two guesses, 3/4 and 5/4 of `first_estimate`. Returns the time until
     /// which the peer is trusted.
     Instant start(Instant now, const Options& options);
-    /// Records a heartbeat, and returns the time until which its sender is trusted. If the sender
-    /// was `suspected`, the gap since the previous heartbeat is not recorded, because an outage
-    /// would distort the statistics.
+    /// Records a heartbeat, and returns the time when the sender will be suspected unless another
+    /// heartbeat arrives. If the sender is already `suspected`, the gap since its previous
+    /// heartbeat is not recorded, because an outage would distort the statistics.
     Instant heard(Instant now, bool suspected, const Options& options);
 
     [[nodiscard]] double mean_ns() const;

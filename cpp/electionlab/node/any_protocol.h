@@ -126,10 +126,9 @@ class AnyProtocol {
     // --- safety checks ---
     // Each check returns a bit mask. Bit i is set if the i-th invariant or property in `describe()`
     // is violated.
-    /// Checks whether one event has violated the invariants of one node. The old state consists of
-    /// `before` and `published`, and the new state of `after` and `disk`. `before` and `after` hold
-    /// the node's role, leader and epoch. `published` is the node's disk as it was when the node
-    /// last sent messages.
+    /// Checks whether an event has violated a node's invariants. `before` and `after` hold the
+    /// node's role, leader and epoch before and after the event. `disk` is the node's current disk.
+    /// `published` is its disk at the time when it last sent messages.
     [[nodiscard]] virtual std::uint64_t broken_invariants(const void* published, const View& before,
                                                           const void* disk,
                                                           const View& after) const = 0;
@@ -175,8 +174,8 @@ class AnyProtocol {
     [[nodiscard]] virtual bool is_symmetric(const void* options) const = 0;
     [[nodiscard]] virtual bool is_stale(const void* state, const ContextBase&,
                                         const void* message) const = 0;
-    /// Returns how many random numbers the node has drawn. `draw_range` returns how many outcomes
-    /// one draw can have.
+    /// `draws_made` returns how many random numbers the node has drawn. `draw_range` returns how
+    /// many outcomes one draw can have.
     [[nodiscard]] virtual std::uint64_t draws_made(const void* state) const = 0;
     [[nodiscard]] virtual std::int64_t draw_range(const void* options, NodeId members) const = 0;
 

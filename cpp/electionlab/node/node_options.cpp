@@ -24,9 +24,8 @@ void check_change(const OptionInfo& option, const Value& before, const Value& af
                 "describes the whole cluster, so it cannot differ between nodes or change; pass it "
                 "to the protocol");
     }
-    // An option value of 0 ms usually turns a feature off, so a change from or to 0 switches that
-    // feature. Such a change is refused for a running node, because the node's timers and state
-    // would no longer match its options.
+    // A value of 0 ms usually means that a feature is off. A running node must not change an option
+    // from or to 0 ms, because its timers and state would no longer match its options.
     const bool switches = option.type == "ms" && (before == Value(0.0) || after == Value(0.0));
     if (running && (option.scope == OptionScope::restart || switches)) {
         invalid(option.name, show(after),

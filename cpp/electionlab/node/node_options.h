@@ -16,7 +16,8 @@ struct NodeOptions {
     /// The complete options of this node. They are the cluster's options, overridden by `given`.
     std::shared_ptr<const void> all;
 };
-/// Per-node options by node id. A node that uses the cluster's options unchanged has no entry.
+/// Maps a node's id to that node's options. A node has no entry if it just uses the cluster's
+/// options.
 using OptionsByNode = std::map<NodeId, NodeOptions>;
 
 /// The options that a cluster was created with. Per-node options are derived from them.

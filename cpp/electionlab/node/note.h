@@ -8,9 +8,9 @@
 // The human-readable sentence is produced when the trace is displayed. Rewording the sentence
 // therefore changes no hash and breaks no program.
 //
-// A field holds an integer. If the field's name is followed by `:node`, the integer is a node id. A
-// note that does not start with an id in brackets gets the id `free_text`. Write `{{` for a literal
-// opening brace.
+// Each field of a note holds an integer. The suffix `:node` after a field's name marks the integer
+// as a node id. A note starts with its own id in brackets. If that id is missing, the note gets the
+// id `free_text`. Write `{{` for a literal opening brace.
 #pragma once
 
 #include <concepts>

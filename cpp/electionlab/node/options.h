@@ -41,8 +41,8 @@ enum class OptionScope : std::uint8_t {
     cluster,
     /// A node's value may change only while the node is down. This is the default.
     restart,
-    /// A node's value may change at any time. This applies to durations and to the options named in
-    /// `Options::live`.
+    /// A node's value for the option may change at any time. All duration options have this scope,
+    /// and so do the options listed in `Options::live`.
     live,
 };
 

@@ -16,7 +16,7 @@
 namespace electionlab {
 
 /// The part of a node's state that other nodes can observe. `view` holds the node's role, leader
-/// and epoch. `disk` holds the disk contents, which the node's messages can reveal.
+/// and epoch. `disk` is included because the node's messages can reveal what is on its disk.
 template <class P>
 struct Observable {
     const typename P::Disk& disk;
@@ -35,8 +35,8 @@ struct Invariant {
 /// Describes what has changed since the last successful check of the safety properties, so that the
 /// next check can skip unchanged nodes.
 struct Change {
-    /// The only node that has handled an event since the last check, or `no_node` if any node may
-    /// have changed.
+    /// If only one node has handled events since the last check, this is its id. Otherwise it is
+    /// `no_node`, and any node may have changed.
     NodeId node = no_node;
     /// Whether the disk, role, leader or epoch of `node` may have changed. If false, only the
     /// node's memory has changed.
@@ -57,9 +57,8 @@ class AllStates {
         return each_ != nullptr ? static_cast<const std::byte*>(each_[node - 1]) + offset_
                                 : first_ + stride_ * (node - 1);
     }
-    /// Returns the states of an inner protocol, such as an election protocol that is wrapped in a
-    /// workload. Each node's inner state begins `offset` bytes after the start of that node's whole
-    /// state.
+    /// Returns the states of an inner protocol, for example an election protocol inside a workload.
+    /// The inner state begins `offset` bytes into each node's state.
     [[nodiscard]] AllStates inner(std::size_t offset) const {
         AllStates states = *this;
         if (each_ != nullptr) {
@@ -113,9 +112,9 @@ class AllNodes {
     [[nodiscard]] bool changed(NodeId node) const {
         return states_.change().node == no_node || states_.change().node == node;
     }
-    /// Whether the node's disk, role, leader or epoch may have changed since the last successful
-    /// check of the safety properties. The engine learns of a disk change only through `persist`,
-    /// so the answer is wrong if a handler changes the disk without that call.
+    /// Whether the node's disk, role, leader or epoch may have changed since the safety properties
+    /// last passed their check. The result is wrong if a handler changes the disk without calling
+    /// `persist`, because the engine then misses the change.
     [[nodiscard]] bool observable_changed(NodeId node) const {
         return changed(node) && states_.change().observable;
     }

@@ -287,10 +287,9 @@ class ProtocolOf final : public AnyProtocol {
         return static_cast<const PContext&>(context);
     }
 
-    // Runs a handler, and returns the node's new role, leader and epoch. If the handler sends
-    // messages and the node's disk has changed since it last sent any, other nodes can observe the
-    // change. This function then sets `publishes_disk` in `effects`, so that the engine checks the
-    // invariants.
+    // Runs a handler, and returns the node's new role, leader and epoch. Other nodes can observe a
+    // disk change only when this node next sends a message. When that happens, this function sets
+    // `publishes_disk` in `effects`, so that the engine checks the invariants.
     template <class Handler>
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {

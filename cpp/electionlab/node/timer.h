@@ -19,9 +19,9 @@ enum class TimeoutPolicy : std::uint8_t {
     redrawn_each_tick,
     /// The node runs a periodic ticker, and the timer fires after a random whole number of ticks.
     quantised,
-    /// The timeout is drawn whenever the timer is armed, and is rounded to the nearest whole tick,
-    /// as in LogCabin. The shortest and the longest timeout are half as likely as the others,
-    /// because draws are rounded to them from only one side.
+    /// The timeout is drawn whenever the timer is armed, and is rounded to the nearest tick, as in
+    /// LogCabin. The rounding makes the shortest and the longest timeout half as likely as the
+    /// others.
     rounded,
     /// The timer fires after a random whole number of ticks, as with `quantised`. However, that
     /// number is drawn again only when the term changes or the node restarts, as in etcd.

@@ -39,10 +39,10 @@ void for_each_instant(T& value, Visit&& visit) {
     }
 }
 
-/// Matches protocols that declare which of their fields hold epochs (terms or ballot rounds).
-/// `P::is_epoch` takes the name of a struct and the name of a field. The model checker may add the
-/// same number to all epochs of a state, so such a shift must not change the protocol's behaviour.
-/// An epoch of 0 means "none" and is never shifted.
+/// Matches a protocol that declares which of its fields hold epochs (terms or ballot rounds).
+/// `P::is_epoch` takes a struct name and a field name. The model checker may add the same number to
+/// every epoch in a state. The protocol must behave the same after this shift. Epoch 0 means "none"
+/// and is never shifted.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;

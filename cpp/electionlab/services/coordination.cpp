@@ -57,7 +57,7 @@ void add_watch(std::vector<Watch>& watches, const Watch& watch) {
     }
 }
 
-// Removes the watches that this event fires, and returns whether there were any.
+// Removes the watches that are triggered by this event. Returns whether any were removed.
 bool remove_fired_watches(std::vector<Watch>& watches, EventType type, std::string_view path) {
     return std::erase_if(
                watches, [&](const Watch& w) { return w.path == path && fires(w.kind, type); }) != 0;
@@ -87,9 +87,9 @@ void SessionOptions::validate() const {
 // --- the tree ------------------------------------------------------------------------------------
 
 Stat Znode::stat() const {
-    // ZooKeeper's `cversion` counts how often a child was created or deleted. This znode has had
-    // `creates` children in total and has `children` left, so `creates - children` were deleted.
-    // Creations and deletions add up to `2 * creates - children`.
+    // ZooKeeper's `cversion` is the number of child creations plus the number of child deletions.
+    // There were `creates` creations and `creates - children` deletions, so the sum is `2 * creates
+    // - children`.
     return {czxid, mzxid, pzxid, version, 2 * creates - children, owner, children};
 }
 
@@ -435,8 +435,8 @@ void Service::on(NodeId client, const RequestType& m) {
                 .children = {}};
     answer(*c, m, reply);
     c = find(m.call.session);
-    // The client delivers replies and watch events in the order of their sequence numbers. The
-    // reply gets its number only now, so that it follows the watch events that the request caused.
+    // Number the reply last, so that it comes after the watch events that the request caused. The
+    // client delivers replies and watch events in the order of their numbers.
     reply.order = c == nullptr ? 0 : ++c->sent;
     reply.zxid = db_.zxid;
     if (c != nullptr) {
@@ -575,8 +575,7 @@ void SessionClient::ask(Request request) {
             work_.sends.emplace_back(std::move(m));
         },
         request);
-    // Restart the ping timer. A request keeps the session alive just as a ping does, so no ping is
-    // needed for another interval.
+    // Restart the ping timer, because a request keeps the session alive just as a ping does.
     work_.ping = options_.ping_timer();
 }
 

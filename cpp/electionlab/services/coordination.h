@@ -22,10 +22,11 @@
 //              A client has no TCP port, so it sends the number of times that it has started. This
 //              number identifies outdated messages from before a restart.
 //
-// To use this service, a protocol keeps a `Database` on its disk, and a `ConnectionTable` and a
-// `Client` in its memory. The protocol must also include the messages below, and the timers `tick`,
-// `ping` and `silence`. The service and the client collect their messages and other effects in
-// `ServiceEffects` and `ClientEffects`. The protocol then calls `apply_effects` to perform them.
+// To use this service, a protocol keeps a `Database` on its disk. In memory, it keeps a
+// `ConnectionTable` and a `Client`. It must also declare the messages below and the timers `tick`,
+// `ping` and `silence`. The service collects its messages and other effects in `ServiceEffects`,
+// and the client uses `ClientEffects`. The protocol then calls `apply_effects` to perform these
+// effects.
 #pragma once
 
 #include <cstdint>
@@ -78,8 +79,8 @@ struct Stat {
     Zxid czxid = 0;             ///< the transaction that created the znode
     Zxid mzxid = 0;             ///< the transaction that last changed the znode's data
     Zxid pzxid = 0;             ///< the transaction that last changed the znode's children
-    std::int64_t version = 0;   ///< how often the znode's data has changed
-    std::int64_t cversion = 0;  ///< how often the znode's children have changed
+    std::int64_t version = 0;   ///< how many times the znode's data has changed
+    std::int64_t cversion = 0;  ///< how many times the znode's children have changed
     SessionId ephemeral_owner = 0;
     std::int64_t num_children = 0;
     EL_FIELDS(Stat, czxid, mzxid, pzxid, version, cversion, ephemeral_owner, num_children)
@@ -210,9 +211,9 @@ struct Pong {
     std::int64_t sent = 0;
     EL_FIELDS(Pong, session, connection, complete, sent)
 };
-/// The service's answer to a request. The service numbers the replies and watch events of a
-/// connection in one sequence, and `order` is this reply's number. The client passes replies and
-/// watch events to the protocol in that order.
+/// The service's answer to a request. Replies and watch events share one sequence of numbers per
+/// connection, and `order` is this reply's number. The client hands both to the protocol in the
+/// order of their numbers.
 struct Reply {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -317,7 +318,7 @@ struct Znode {
     /// How many children were ever created. The next sequential child gets this number.
     std::int64_t creates = 0;
     std::int64_t children = 0;
-    SessionId owner = 0;  ///< the session that owns an ephemeral znode, otherwise 0
+    SessionId owner = 0;  ///< the session that owns the znode, or 0 if the znode is not ephemeral
     EL_FIELDS(Znode, path, data, czxid, mzxid, pzxid, version, creates, children, owner)
 
     [[nodiscard]] Stat stat() const;
@@ -487,7 +488,8 @@ struct ClientEffects {
     std::vector<Note> notes;
     /// If this has a value, the client's ping timer is restarted with that timeout.
     std::optional<TimerSpec> ping;
-    /// If this has a value, the timer that detects a silent service is restarted with that timeout.
+    /// If set, the silence timer is restarted with this timeout. The timer detects that the service
+    /// has gone silent.
     std::optional<TimerSpec> silence;
     bool cancel_ping = false;
     bool cancel_silence = false;
@@ -548,9 +550,8 @@ void apply_effects(ServiceEffects& work, Effects& effects) {
     }
 }
 
-/// Performs the effects that a client has requested in `work`, and sends the client's messages to
-/// node `service`. The enumeration `Timer` must have the values `ping` and `silence`. This function
-/// ignores `work.events`, so the caller must handle those.
+/// Applies a client's effects from `work`, and sends its messages to node `service`. The caller
+/// must handle `work.events` itself. The enum `Timer` must have the values `ping` and `silence`.
 template <class Timer, class Effects>
 void apply_effects(ClientEffects& work, NodeId service, Effects& effects) {
     for (const Note& note : work.notes) {

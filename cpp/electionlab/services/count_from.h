@@ -1,6 +1,6 @@
-// Defines the moment from which a lease holder counts the duration of its lease. The node that
-// grants the lease counts the same duration on its own clock. If the holder starts counting later
-// than that node, it may keep using a lease that has expired.
+// Defines when a lease holder starts to count down its lease. The node that grants the lease also
+// counts it down, on its own clock. If the holder starts later than the granting node, the holder
+// may keep using an expired lease.
 #pragma once
 
 #include <cstdint>
@@ -8,9 +8,9 @@
 
 namespace electionlab {
 
-/// Says whether a lease holder counts the lease's duration from sending its request or from
-/// receiving the reply. Only `sending` is safe. The granting node starts the lease before the reply
-/// arrives, so with `receiving` the holder may keep using a lease that has expired.
+/// When a lease holder starts to time its lease: on sending the request, or on receiving the reply.
+/// Only `sending` is safe. With `receiving`, the holder starts later than the granting node, so it
+/// may keep using an expired lease.
 enum class CountFrom : std::uint8_t { sending, receiving };
 
 }  // namespace electionlab

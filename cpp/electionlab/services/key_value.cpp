@@ -40,8 +40,8 @@ std::vector<KeyValue> Store::range(const Range& asked) const {
             found.push_back(kv);
         }
     }
-    // An unstable sort gives a deterministic order here, because no two keys have the same create
-    // revision. In this model, each transaction creates at most one key.
+    // The sort need not be stable, because no two keys have the same create revision. In this
+    // model, each transaction creates at most one key.
     std::sort(found.begin(), found.end(), [&](const KeyValue& a, const KeyValue& b) {
         return asked.order == Order::first_created ? a.create_revision < b.create_revision
                                                    : a.create_revision > b.create_revision;

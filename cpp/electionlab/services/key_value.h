@@ -219,9 +219,9 @@ struct Service {
     std::vector<Connection> connections;
     EL_FIELDS(Service, started, watches, expiries, connections)
 
-    /// Returns whether the service should handle a client's request. It does so only if the
-    /// sequence number `request` is higher than all earlier ones from this client, so duplicate and
-    /// overtaken requests are dropped. Records the number of an accepted request.
+    /// Accepts a client's request only if its sequence number `request` is the highest so far from
+    /// that client. Duplicate and out-of-order requests are therefore dropped. If the request is
+    /// accepted, this function records its number and returns true.
     bool accept_request(NodeId client, std::int64_t request);
     /// Sets the lease's expiry time to `ends`.
     void renew(LeaseId id, Instant ends);
@@ -262,9 +262,9 @@ struct Service {
     }
 
  private:
-    /// Makes room for the watch `asked` by cancelling the client's existing watch with the same id,
-    /// and returns true. If the existing watch came from a newer request, `asked` is outdated. This
-    /// function then changes nothing and returns false.
+    /// Cancels the client's existing watch that has the same id as `asked`, and returns true.
+    /// However, if the existing watch came from a newer request, `asked` is outdated. The function
+    /// then changes nothing and returns false.
     bool replace_watch(NodeId client, const WatchCreate& asked);
     template <class Effects>
     static void notify(const Store& store, Watch& watch, Effects& effects) {

@@ -27,12 +27,12 @@ namespace electionlab {
 /// The check that the resource makes before it accepts a request.
 enum class Fencing : std::uint8_t {
     none,  ///< no check, so every request is accepted
-    /// The resource refuses a request if its fencing token is lower than the highest token seen so
+    /// The resource refuses a request whose fencing token is lower than the highest token seen so
     /// far. The fencing token is the leader's epoch.
     token,
-    /// The resource numbers its leaders itself. Each new leader first sends a TakeOver request, and
-    /// gets the next takeover number in reply. The resource refuses writes that do not carry the
-    /// latest takeover number.
+    /// The resource gives each leader a number. A new leader first sends a TakeOver request, and
+    /// receives the next number in reply. The resource refuses any write that does not carry the
+    /// latest number.
     takeover,
 };
 
@@ -115,8 +115,8 @@ struct Resource {
     /// The number of writes that the resource accepted from an old leader after a new leader had
     /// taken over.
     std::int64_t stale = 0;
-    /// The number of accepted writes for a job that had already been done by another leader, or by
-    /// the same node in an earlier period as leader.
+    /// The number of accepted writes that repeat a job from an earlier leadership. The earlier
+    /// leader may be the same node.
     std::int64_t repeated = 0;
     /// The number of accepted writes whose fencing token was below the highest token seen.
     std::int64_t lower_tokens = 0;

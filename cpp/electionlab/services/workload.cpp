@@ -29,8 +29,8 @@ struct OwnMemory {
     Work work;
     EL_FIELDS(OwnMemory, view, work)
 };
-/// The workload's part of a message. It holds a message between a leader and the shared resource,
-/// or is empty (`monostate`) if the message belongs to the election protocol.
+/// The workload's part of a message. The workload uses it for requests to the shared resource and
+/// for the replies. It is empty (`monostate`) in a message of the election protocol.
 using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
 
 /// The `ValueType` of a disk, memory or message that has two parts. One part belongs to the
@@ -151,8 +151,9 @@ struct OptionsWithWorkload {
     WorkOptions work;
 };
 
-/// The effect buffer of a protocol with a workload. The handlers of the election protocol write
-/// into a separate buffer, and `copy_election_effects` copies their effects into this buffer.
+/// Collects the effects of a protocol that runs with a workload. The election protocol's handlers
+/// write their effects into `election_`, and `copy_election_effects` then copies them into this
+/// object.
 class EffectsWithWorkload final : public EffectBuffer {
  public:
     EffectsWithWorkload(const AnyProtocol& protocol, const MessageType& message)
@@ -195,9 +196,8 @@ class EffectsWithWorkload final : public EffectBuffer {
     std::unique_ptr<EffectBuffer> election_;
 };
 
-// Holds the value types of the combined disk, memory and messages. The constructor of `AnyProtocol`
-// needs these types, so `WithWorkload` inherits from this struct before it inherits from
-// `AnyProtocol`. Ordinary members would be constructed too late.
+// Holds the value types that the constructor of `AnyProtocol` needs. `WithWorkload` lists this
+// struct as a base class before `AnyProtocol`, because data members would be constructed too late.
 struct Types {
     explicit Types(const AnyProtocol& election)
         : disks(election.disk_type(), true),
@@ -499,8 +499,8 @@ class WithWorkload final : private Types, public AnyProtocol {
         return view(state, context);
     }
 
-    // Calls `use` with a context for the wrapped election protocol. The election protocol does not
-    // know about the shared resource, so its context counts one simulated node fewer in `actors`.
+    // Calls `use` with a context for the wrapped election protocol. This protocol does not know
+    // about the shared resource, so the count `actors` leaves the resource out.
     template <class Use>
     void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];

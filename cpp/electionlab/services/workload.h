@@ -5,9 +5,9 @@
 // a member becomes leader, its worker takes over the resource, does one job after another, and
 // writes each result.
 //
-// Before each job and each write, the worker checks that its own node still believes that it is the
-// leader. Like a real program, the worker cannot know whether that belief is still true. A replaced
-// leader therefore still writes if it was paused or has not yet heard of the new leader.
+// Before each job and each write, the worker asks its own node whether it is still the leader. As
+// in a real program, the answer may be out of date. An old leader can therefore still write after
+// it has been replaced, if it was paused or has not yet heard of the new leader.
 //
 // All invariants and properties of the election protocol are still checked.
 #pragma once

@@ -12,10 +12,10 @@
 namespace electionlab {
 namespace {
 
-// Says which symbolic node names a parser accepts in place of a node number. `none` accepts no
-// name, `leader` accepts only "leader", and `all` accepts every name. `untriggered` accepts every
-// name except "trigger", which is valid only inside a `when` action. Each enumerator's value is the
-// highest `Target` value that it accepts.
+// Selects the names that a parser accepts in place of a node number. `none` accepts no name,
+// `leader` accepts only "leader", and `all` accepts every name. `untriggered` accepts every name
+// except "trigger", because "trigger" is valid only inside a `when` action. Each enumerator has the
+// same number as the highest `Target` that it accepts.
 enum class Targets : std::uint8_t { none, leader, untriggered = 3, all };
 Action read_action(const Value& value, const ActionScope& scope, Targets targets);
 
@@ -143,8 +143,8 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Returns a copy of the field descriptions `fields` with narrower ranges, so that validation
-// rejects node ids that do not exist in this cluster.
+// Returns a copy of `fields` in which node ids are limited to the nodes of this cluster. Validation
+// then rejects any other id.
 std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
     for (FieldInfo& field : fields) {
         const bool is_node = field.high == std::numeric_limits<NodeId>::max();
@@ -248,8 +248,8 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
     if (const Value& interval = in.take("interval_ms"); !interval.is_null()) {
         plan.interval = Distribution::from_value(interval, "plan.interval_ms");
     }
-    // Reject an interval whose largest possible value is 0, because the action would repeat forever
-    // without time advancing.
+    // Reject an interval that is always 0, because the action would repeat forever at the same
+    // instant.
     if (std::max(plan.interval.draw(0), plan.interval.draw(~std::uint64_t{0})).ns == 0) {
         invalid("plan.interval_ms", "0", "must be above 0");
     }
@@ -293,9 +293,8 @@ bool has_links(ActionKind kind) {
     return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
-// Reads an action's "sender" and "receiver" into `action.groups`. An action on a message in flight
-// may give only one of the two keys. All other actions must give both keys or neither, and `send`
-// must give both.
+// Reads an action's "sender" and "receiver" into `action.groups`. `send` needs both keys. An action
+// on a message in flight may omit either key. Every other action needs both keys or neither.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
     const Value& sender = in.take("sender");
     const Value& receiver = in.take("receiver");

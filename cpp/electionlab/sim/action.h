@@ -1,8 +1,7 @@
 // An `Action` is any outside intervention in a running cluster, such as a fault or a command.
 //
-// Manual, scheduled, conditional and random faults are all expressed as actions. A run can
-// therefore be replayed from its configuration, its seed, and a list of which action was applied at
-// which step.
+// Manual, scheduled, conditional and random faults are all actions. To replay a run, the simulator
+// therefore needs only the configuration, the seed, and the actions with their step numbers.
 #pragma once
 
 #include <cstdint>
@@ -92,7 +91,7 @@ struct Condition {
     /// `placeholder(Target::leader)` means the current leader.
     NodeId node = no_node;
     std::optional<Role> role{};  ///< the role that the node must take
-    Epoch epoch = 0;             ///< the lowest epoch that meets the condition
+    Epoch epoch = 0;             ///< the node's epoch must be at least this value
     /// If not empty, the condition is met when the node sends a message of this kind.
     std::string message{};
     /// How many times the condition must be met before the action is applied.
@@ -111,8 +110,8 @@ struct FaultPlan {
     bool repair = true;  ///< whether each fault is undone after `repair_after`
     Instant from{};
     Instant until = Instant::never();
-    /// The minimum number of members to keep running. The plan skips a crash or a pause if fewer
-    /// members would remain.
+    /// The minimum number of members that must stay up. A crash or a pause is skipped if it would
+    /// leave too few members running.
     NodeId keep_up = 0;
     std::uint64_t seed = 0;
 };
@@ -122,7 +121,7 @@ struct Action {
     Target target = Target::node;
     NodeId node = no_node;
     bool lose_disk = false;                  ///< whether a restart finds an empty disk
-    std::optional<Duration> repair_after{};  ///< if set, a crash or pause ends after this long
+    std::optional<Duration> repair_after{};  ///< if set, the duration of the crash or pause
     /// The groups of nodes that the action applies to. For a partition, each group is one side. If
     /// a partition has only one group, all other nodes form the second side. For actions on links
     /// and messages, groups[0] holds the senders and groups[1] holds the receivers.
@@ -137,7 +136,7 @@ struct Action {
     std::optional<std::uint8_t> copy{};  ///< selects one copy of a duplicated message
     std::string message_kind{};          ///< the kind of message to select, or to send
     std::uint32_t timer = 0;             ///< the timer's index, for `fire` and `set_timer`
-    std::string timer_name{};            ///< the name of the timer with the index `timer`
+    std::string timer_name{};            ///< the name of the timer that `timer` selects
     /// For a timer that exists once per peer, this field selects the peer.
     NodeId about = no_node;
     std::string command{};  ///< the name of the command

@@ -204,10 +204,10 @@ class Calendar {
         return today_ + 1 + static_cast<std::int64_t>((found - from) & (heads_.size() - 1));
     }
 
-    // Adapts the calendar to the observed events. The length of a bucket ("day") becomes the mean
-    // time between events, or a quarter of that time if events come in bursts. The ring gets four
-    // buckets per queued key. These factors were found by experiment, and halving or doubling them
-    // matters little.
+    // Adapts the calendar to the observed events. It sets the length of a bucket ("day") to the
+    // mean time between events, or to a quarter of the mean if events come in bursts. The ring gets
+    // four buckets per queued key. These factors come from experiments, and their exact values
+    // matter little.
     EL_COLD void retune() {
         const std::size_t queued = std::max(max_size_, size());
         const std::int64_t gap = (near_.top().at - tuned_at_) / popped_;
@@ -225,9 +225,9 @@ class Calendar {
         rebuild(bits, queued, all_keys());
     }
 
-    // Rebuilds the ring of buckets when no measured event rate is available. The bucket length
-    // depends on the mean time between events, so that time is estimated from the earlier half of
-    // the queued keys.
+    // Rebuilds the ring of buckets when the event rate has not been measured. The bucket length
+    // depends on the mean gap between events. This function estimates the gap from the earlier half
+    // of the queued keys.
     EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);
@@ -277,9 +277,9 @@ class Calendar {
     std::int64_t today_ = 0;
     int day_bits_ = 0;  // a bucket ("day") lasts 2^day_bits_ ns
     std::size_t in_ring_ = 0;
-    // Statistics that `retune` uses to choose the bucket length. They cover the time since the last
-    // tuning. `popped_` counts removed keys, `days_advanced_` counts visited buckets, and
-    // `skipped_` counts skipped empty words of the bitmap `marks_`.
+    // Statistics since the last tuning, which `retune` uses to choose the bucket length. `popped_`
+    // is the number of keys removed. `days_advanced_` is the number of buckets visited. `skipped_`
+    // is the number of empty words skipped in the bitmap `marks_`.
     std::int64_t tuned_at_ = 0, popped_ = 0, days_advanced_ = 0, skipped_ = 0, retune_after_ = 0;
     std::size_t max_size_ = 0;
 };

@@ -30,9 +30,9 @@ enum class StopWhen : std::uint8_t {
     violation,  ///< an invariant is violated
 };
 
-/// One entry of the journal, which is the list of outside interventions that is needed to replay a
-/// run. The entry records that `action` was applied at time `at`, after step `after_step`. An entry
-/// without an action records that time advanced to `at`.
+/// One entry of the journal. The journal lists a run's outside interventions, so that the run can
+/// be replayed. An entry says that `action` was applied at time `at`, after step `after_step`. If
+/// it has no action, it says that time advanced to `at`.
 struct JournalEntry {
     std::int64_t after_step = 0;
     Instant at;
@@ -96,7 +96,7 @@ class Cluster {
     [[nodiscard]] virtual NodeId members() const = 0;
     [[nodiscard]] virtual NodeId actors() const = 0;
     [[nodiscard]] virtual std::string actor_kind(NodeId node) const = 0;
-    /// The nodes, messages and timers that actions on this cluster may refer to.
+    /// The nodes, messages and timers that an action may refer to in this cluster.
     [[nodiscard]] virtual const ActionScope& scope() const = 0;
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
@@ -118,9 +118,8 @@ class Cluster {
     /// Returns the trace of all steps so far. The trace is computed on demand, and the reference is
     /// valid only until the next call on this cluster.
     [[nodiscard]] virtual const Trace& trace() const = 0;
-    /// Writes the trace of at most `max_steps` further steps. Writing a long trace takes time, so a
-    /// caller that must stay responsive can do it in portions. Returns whether the trace is
-    /// complete.
+    /// Adds at most `max_steps` more steps to the trace, and returns whether the trace is complete.
+    /// A caller can use this to write a long trace in portions and stay responsive.
     virtual bool write_trace(std::int64_t max_steps) const = 0;
     [[nodiscard]] virtual bool records() const = 0;
     [[nodiscard]] virtual std::uint64_t fingerprint() const = 0;
@@ -130,9 +129,8 @@ class Cluster {
     /// Explains why no leader can be elected in the current state. Returns an empty string if an
     /// election is possible.
     [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// Returns the likely reason why no leader has been elected, such as heavy message loss. It is
-    /// meant for cases in which an election is possible in principle. Returns an empty string if no
-    /// reason is known.
+    /// Explains why no leader has been elected although an election is possible. For example, too
+    /// many messages may be lost. Returns an empty string if no reason is known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
     /// What the cluster is currently doing. The Python bindings set this during each call, so that

@@ -34,8 +34,8 @@ struct NodeConfig {
     /// How much faster than true time the clock runs, in parts per billion. A slow clock has a
     /// negative drift.
     std::int64_t clock_drift_ppb = 0;
-    /// The upper end of a range of clock drifts whose lower end is `clock_drift_ppb`. If the two
-    /// ends differ, each simulated run draws the node's drift at random from the range.
+    /// The maximum clock drift. `clock_drift_ppb` is the minimum. If the two differ, each run draws
+    /// the node's drift at random between them.
     std::int64_t clock_drift_max_ppb = 0;
     /// Whether the node has a monotonic clock. Handlers read the time as `context.clock`. Without a
     /// monotonic clock, that time jumps whenever the wall clock is set. Timers are unaffected by
@@ -55,8 +55,8 @@ struct SimulationConfig {
     Network network;
     WriteMode write_mode = WriteMode::blocking;
     NodeConfig every_node;
-    /// Configurations for individual nodes, sorted by node id. Each one replaces `every_node` for
-    /// its node.
+    /// Configurations for individual nodes, sorted by node id. A node that is listed here does not
+    /// use `every_node`.
     std::vector<std::pair<NodeId, NodeConfig>> nodes;
     OptionsByNode options;
     NodeId initial_leader = no_node;

@@ -57,9 +57,9 @@ struct PendingEvent {
     Value fields;
 };
 
-/// Counts how often each kind of fault was requested, and how often it had an effect.
+/// Counts how many times each kind of fault was requested, and how many times it had an effect.
 struct FaultCounts {
-    /// How often each kind of action was requested, indexed by `ActionKind`.
+    /// The number of times that each kind of action was requested, indexed by `ActionKind`.
     std::int64_t asked[action_kinds] = {};
     std::int64_t effective[action_kinds] = {};
     std::int64_t lost = 0;  ///< messages lost at random
@@ -71,10 +71,11 @@ struct FaultCounts {
     std::int64_t overtaken = 0;
     std::int64_t cut = 0;  ///< messages lost because their link was cut
     std::int64_t receiver_down = 0;
-    std::int64_t unsent = 0;         ///< messages never sent because their sender crashed
-    std::int64_t writes_lost = 0;    ///< durable writes that a crash interrupted
-    std::int64_t disks_lost = 0;     ///< how often a node lost a disk that was not empty
-    std::int64_t held_by_pause = 0;  ///< messages, timeouts and starts queued at a paused node
+    std::int64_t unsent = 0;       ///< messages never sent because their sender crashed
+    std::int64_t writes_lost = 0;  ///< durable writes that a crash interrupted
+    std::int64_t disks_lost = 0;   ///< how many times a node lost a non-empty disk
+    /// how many message, timeout and start events were queued because their node was paused
+    std::int64_t held_by_pause = 0;
     /// The number of events that were delayed because their node was busy or slow. An event that
     /// waited in the queue and then also took processing time is counted once.
     std::int64_t held_by_load = 0;

@@ -26,9 +26,9 @@ class SortedKeys {
  public:
     SortedKeys() = default;
     SortedKeys(const SortedKeys& other) { *this = other; }
-    // Copies the keys to the same positions in the storage as in `other`. The positions matter even
-    // if there are no keys, because `close` marks an array as unused by pointing `begin_` and
-    // `end_` at the end of the storage.
+    // Copies the keys, and keeps the offsets that they have in `other`. The offsets matter even for
+    // an empty array, because `close` marks an array as unused by moving `begin_` and `end_` to the
+    // end of the storage.
     SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
@@ -43,9 +43,9 @@ class SortedKeys {
     /// Whether the keys reach the end of the storage. If so, call `move_down` before the next
     /// `push`.
     [[nodiscard]] bool is_at_end() const { return end_ == limit_; }
-    /// Takes the array out of use after its keys have moved to a calendar queue. `EventQueue` pops
-    /// from the calendar queue if the array is empty, and pushes to the calendar queue if the array
-    /// is full. This function therefore makes the array appear both empty and full.
+    /// Disables the array after its keys have moved to a calendar queue. The array then appears
+    /// both empty and full. `EventQueue` therefore uses the calendar queue for every pop and every
+    /// push.
     void close() { begin_ = end_ = limit_; }
     void move_down() {
         end_ = std::copy(begin_, end_, keys_);
@@ -91,8 +91,7 @@ class EventQueue {
     EventQueue& operator=(EventQueue&&) = default;
     ~EventQueue() = default;
 
-    // Small clusters use only the sorted array. It is tested first, so that they rarely need to
-    // look at the calendar queue.
+    // Test the sorted array first, because small clusters do not use the calendar queue.
     [[nodiscard]] bool empty() const {
         return sorted_.empty() && (!calendar_ || calendar_->empty());
     }

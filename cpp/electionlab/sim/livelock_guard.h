@@ -13,10 +13,9 @@ class LivelockGuard {
  public:
     explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
-    /// Counts the events that run at one instant of simulated time, and adds `events` to that
-    /// count. Throws `std::runtime_error` once the count reaches max(100,000, 20 n²), where n is
-    /// the number of nodes. The limit is high enough for all pairs of nodes to exchange messages
-    /// within one instant.
+    /// Adds `events` to the number of events that have run at the simulated time `now`. Throws
+    /// `std::runtime_error` once the total reaches max(100,000, 20 n²), where n is the number of
+    /// nodes. This limit still allows all pairs of nodes to exchange messages within one instant.
     void count(Instant now, std::int64_t events);
 
  private:

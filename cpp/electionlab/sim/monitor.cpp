@@ -100,8 +100,8 @@ void Monitor::update_agreement_with_configuration(std::span<const View> views) {
 }
 
 void Monitor::update_agreement(std::span<const View> views, Instant now) {
-    // Find the one leader that a majority might follow, and store it in `named`. Two leaders cannot
-    // both have a majority, so the other leaders need not be examined.
+    // Set `named` to the only leader that could have a majority of followers. Two leaders cannot
+    // both have a majority, so the others can be ignored.
     NodeId named = no_node;
     if (acting_.size() == 1) {
         named = acting_.front();
@@ -139,8 +139,9 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
     }
 }
 
-// Updates the counts of leaders, candidates and elections after a node's role has changed. It is
-// also called if a node that is not a follower keeps its role but changes its leader or epoch.
+// Updates the counts of leaders, candidates and elections after a node's role has changed. For any
+// role except follower, this function is also called when only the node's leader or epoch has
+// changed.
 void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step, std::span<const View> views) {
     live_ += live(after) ? 1 : 0;
@@ -230,8 +231,8 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
     }
 }
 
-// Records that an epoch has a leader. An epoch without a leader is counted as a split vote as soon
-// as a later epoch has a candidate. If this epoch was counted in that way, the count is taken back.
+// Records that an epoch has a leader. If a later epoch already has a candidate, this epoch may have
+// been counted as a split vote. In that case, the count is corrected.
 void Monitor::note_win(Epoch epoch) {
     EpochRecord* const record = epoch > 0 ? record_of(epoch) : nullptr;
     if (record == nullptr || record->won) {

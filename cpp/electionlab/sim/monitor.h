@@ -29,18 +29,19 @@ namespace electionlab {
 /// The record of one failover. It says when the leader was lost and when each stage of the recovery
 /// was reached.
 ///
-/// A time is `Instant::never()` if the recovery has not reached that stage.
+/// If the recovery has not reached a stage, the time of that stage is `Instant::never()`.
 struct Failover {
     Instant lost;             ///< when the last acting leader crashed, was paused or stepped down
     NodeId leader = no_node;  ///< the leader that was lost
     bool by_fault = false;    ///< whether the leader was lost by a crash or a pause
-    /// When the leader's loss was detected, which is when a live node first became a candidate or a
-    /// leader. If a node was already a candidate, this time equals `lost`.
+    /// When a live node first became a candidate or a leader after the old leader was lost. If a
+    /// node was already a candidate, this time equals `lost`.
     Instant detected = Instant::never();
     Instant elected = Instant::never();  ///< when a node acted as leader again
-    /// When a majority of all members followed the new leader.
+    /// The time at which a majority of all members had begun to follow the new leader.
     Instant followed = Instant::never();
-    Instant agreed = Instant::never();  ///< when all live members followed the new leader
+    /// the time at which all live members agreed on the new leader
+    Instant agreed = Instant::never();
     NodeId successor = no_node;
 };
 
@@ -68,19 +69,18 @@ struct Measures {
     Duration no_leader{};  ///< time without an acting leader
     /// The total time during which no leader is followed by a majority of all members.
     Duration no_majority_leader{};
-    /// The total time during which the live members do not all follow the same single leader.
+    /// The total time during which the live members do not all follow the same leader.
     Duration no_agreed_leader{};
     /// The total time during which no leader can exchange messages with a majority.
     Duration no_connected_leader{};
     Duration split_brain{};           ///< time with two or more acting leaders
-    std::int64_t leaderships = 0;     ///< how often a node began to act as leader
-    std::int64_t leader_changes = 0;  ///< how often leadership moved to a different node
-    /// The number of leader changes that happened although no fault had occurred since the previous
-    /// leader change.
+    std::int64_t leaderships = 0;     ///< how many times a node began to act as leader
+    std::int64_t leader_changes = 0;  ///< how many times leadership moved to a different node
+    /// The number of leader changes with no fault since the previous change.
     std::int64_t unexplained_changes = 0;
-    /// How often a leader was replaced although it had neither crashed nor stepped down by itself.
+    /// How many times a leader was replaced although it had not crashed or stepped down by itself.
     std::int64_t false_elections = 0;
-    /// How often a node became a candidate, or ran for election again in a new epoch.
+    /// How many times a node became a candidate, or ran for election again in a new epoch.
     std::int64_t candidacies = 0;
     std::int64_t epochs_with_candidates = 0;  ///< the number of epochs that had a candidate
     std::int64_t epochs_won = 0;  ///< the number of epochs that had both a candidate and a leader
@@ -121,17 +121,17 @@ class Monitor {
     /// false until every member has started. After this call, `agreed()` no longer waits for this
     /// member.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Records whether some acting leader has two-way links to a majority of the members. That
-    /// majority includes the leader itself, and must consist of live members. Call this function
-    /// after every change of a link. While links may be cut, also call it whenever a node's role,
-    /// leader or epoch changes.
+    /// Records whether an acting leader is connected to a majority of the members. The leader
+    /// counts itself and every live member that it has a two-way link to. Call this function after
+    /// every link change. If any link may be cut, also call it when a node's role, leader or epoch
+    /// changes.
     void on_links(bool connected, Instant now) {
         advance(now);
         connected_ = connected;
     }
-    /// Called when the cluster membership, as the leader sees it, has changed to `members`. From
-    /// now on, `agreed()` requires only the nodes in `members` to follow the leader. Only the
-    /// voters among those nodes count towards a majority.
+    /// Called when the leader starts to use `members` as the cluster membership. From now on,
+    /// `agreed()` checks only that these members follow the leader. Only the voting members count
+    /// towards a majority.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
     /// The cluster membership that the leader uses. It is empty if the protocol has no membership
     /// changes.
@@ -160,7 +160,8 @@ class Monitor {
     /// Whether there is exactly one acting leader, all live members follow it, and no member is
     /// still waiting to start.
     [[nodiscard]] bool agreed() const { return agreed_; }
-    /// Explains why the members do not all follow one leader, although a node acts as leader.
+    /// Explains why the members do not agree on one leader. It assumes that some node acts as
+    /// leader.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
     /// Returns the time from the last fault until all live members followed one leader. If there
     /// was no fault, the time counts from the start of the run. Returns nullopt if the live members
@@ -172,8 +173,8 @@ class Monitor {
     /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
     [[nodiscard]] NodeId leader(std::span<const View> views) const;
 
-    /// The monitor remembers at most this many epochs, and discards the oldest ones. If a node runs
-    /// for election in a discarded epoch, the per-epoch counts such as `split_votes` ignore it.
+    /// The monitor remembers at most this many epochs, and discards the oldest ones. Counts such as
+    /// `split_votes` ignore elections in a discarded epoch.
     static constexpr std::size_t max_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
 

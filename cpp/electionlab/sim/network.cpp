@@ -25,8 +25,8 @@ std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
     Duration waited{};
     Duration timeout = retransmission_timeout;
     // One random number, `word`, decides how many transmissions in a row are lost. `all_lost` is
-    // the probability that all transmissions so far are lost, so it shrinks with each retry. The
-    // loop continues as long as the random number falls within that probability.
+    // the probability of losing every transmission so far. The loop continues while the random
+    // number, scaled to [0, 1), is below `all_lost`.
     double all_lost = loss;
     for (int resent = 0; chance(word, all_lost); ++resent) {
         if (resent == retries) {
@@ -181,9 +181,8 @@ Value Network::to_value() const {
         Value::Dict link = *own.get_if<Value::Dict>();
         if (exception.link.retransmission_timeout.ns == 0 &&
             everywhere_.retransmission_timeout.ns > 0) {
-            // This link has no retransmission timeout, but the default link has one. Write the 0
-            // explicitly, because otherwise the link would inherit the default timeout when it is
-            // parsed again.
+            // The default link has a retransmission timeout, but this link has none. Write an
+            // explicit 0, or the parser would give this link the default timeout.
             link.emplace_back("retransmission_timeout_ms", 0.0);
         }
         links.push_back(

@@ -66,8 +66,8 @@ class Network {
     /// Whether all links have the same settings and do nothing but delay messages. It is false if
     /// any link is cut, enforces FIFO order, or can lose, duplicate or reorder messages.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
-    /// Returns false if it is certain that no link blocks all messages. The test is quick but
-    /// conservative, so true means only that such a link may exist.
+    /// Whether some link might block all messages. The test is quick but inexact. If it returns
+    /// false, there is certainly no such link.
     [[nodiscard]] bool may_be_partitioned() const {
         return cuts_ != 0 || !exceptions_.empty() || everywhere_.loss >= 1;
     }
@@ -86,7 +86,7 @@ class Network {
     }
     /// Cuts or restores one direction of a link. Returns whether its state changed.
     bool set_cut(NodeId from, NodeId to, bool cut, NodeId actors);
-    /// Restores every cut link, and returns the number of links that were cut.
+    /// Restores every cut link, and returns how many it restored.
     std::size_t heal();
     [[nodiscard]] std::size_t cuts() const { return cuts_; }
 
@@ -134,8 +134,8 @@ class PerLink {
                                       : sparse_[std::uint64_t{from} << 32 | to];
     }
 
-    /// Returns a hash of the values of all links. The function `of` converts each value to a
-    /// number, and links whose number is 0 are ignored.
+    /// Returns a hash of the values of all links. The callback `of` converts each link's value to a
+    /// number. A link is ignored if its value converts to 0.
     template <class Of>
     [[nodiscard]] std::uint64_t hash(Of&& of) const {
         // The links' hashes are added up, so that the result does not depend on the order of

@@ -36,9 +36,8 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     }
 }
 
-// Returns whether all simulated runs (trials) with this configuration begin with the same events,
-// so that those events need to be simulated only once. This requires that timeouts and message
-// delays are the only random quantities.
+// Returns whether all trials with this configuration begin with the same events. If so, these
+// events are simulated only once. For this to work, only timeouts and message delays may be random.
 bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
@@ -54,9 +53,9 @@ bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
            simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 
-// `timers` lists the armed timers that have a random timeout. This function updates the list for
-// the timers that the last event set or cancelled. Returns false if a timer has a policy other than
-// `TimeoutPolicy::redrawn`, because `SharedPrefix` supports only that policy.
+// Updates `timers` after the last event has set or cancelled timers. The list holds the armed
+// timers that have a random timeout. Returns false if a timer's policy is not
+// `TimeoutPolicy::redrawn`, the only supported policy.
 bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
     for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
         const NodeId node = simulation.last_.node;
@@ -99,9 +98,9 @@ Instant SharedPrefix::first_random_event(const Simulation& simulation,
 // Lists the messages in flight whose delay each trial must draw again. The list is empty if delays
 // are constant.
 //
-// To draw a message's delay, a trial must know how many messages its sender had sent before. That
-// number can be counted from the event queue. With random delays the shared prefix ends before any
-// message arrives, so every sent message is still queued.
+// To draw a message's delay, a trial must know how many messages the sender had already sent. This
+// function counts those messages in the event queue. They are all still queued, because with random
+// delays the shared prefix ends before any message arrives.
 std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
     const Simulation& simulation) {
     std::vector<RandomMessage> messages;

@@ -19,8 +19,8 @@ namespace electionlab {
 
 class SharedPrefix {
  public:
-    /// Runs the events that all trials have in common on `simulation`, and saves snapshots along
-    /// the way. No event later than `until` is run.
+    /// Runs `simulation` through the events that all trials share, and saves snapshots along the
+    /// way. It runs no event later than `until`.
     SharedPrefix(Simulation& simulation, Instant until);
 
     /// Starts a trial in `simulation` from the latest snapshot that was taken at or before the time

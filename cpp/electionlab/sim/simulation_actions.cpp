@@ -31,8 +31,8 @@ const Event& Simulation::apply(const Action& asked) {
             const NodeId node = action.target == Target::node
                                     ? action.node
                                     : resolve(action.target, action.kind, no_node, nullptr);
-            // `resolve` was called only to validate the options, but it may have drawn a random
-            // node. Rewind the random stream, so that `execute` draws the same node again.
+            // This call of `resolve` is only for validation, but it may have drawn a random node.
+            // Rewind the random stream, so that `execute` draws the same node again.
             target_draws_ = draws;
             if (node != no_node) {
                 (void)changed_options(node, action);
@@ -119,8 +119,8 @@ void Simulation::validate_action(const Action& action) {
     }
 }
 
-// Replaces symbolic nodes in the action, such as "the leader", with node ids. If the action selects
-// a message by kind, it also looks up the number of a matching message in flight.
+// Replaces symbolic nodes, such as "the leader", with node ids. If the action selects a message by
+// kind, this function also finds the number of a matching message in flight.
 Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint64_t* word) {
     std::uint64_t drawn = word != nullptr ? *word : 0;
     for (auto& group : action.groups) {
@@ -128,9 +128,9 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
             if (const Target target = target_of(node); target != Target::node) {
                 node = resolve(target, action.kind, trigger, word != nullptr ? &drawn : nullptr);
                 drawn = mix64(drawn);
-                // In a partition such as [["leader"], [1, 2, 3]], the leader may also appear under
-                // its id in another group. A node can be on only one side, so remove it from the
-                // other groups.
+                // A node can be on only one side of a partition, so remove it from the other
+                // groups. For example, [["leader"], [1, 2, 3]] lists the leader twice if the leader
+                // is node 2.
                 for (auto& other : action.groups) {
                     if (action.kind == ActionKind::partition && &other != &group) {
                         std::erase(other, node);
@@ -138,9 +138,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
                 }
             }
         }
-        // A symbolic node such as "the leader" has become `no_node` if no such node exists. Remove
-        // these entries, unless the action selects a message. In that case an empty group would
-        // mean "any node", so the action could select the wrong message.
+        // Remove `no_node` entries. They come from targets like "leader" that matched no node. Keep
+        // them if the action selects a message, because an empty group would then mean "any node".
         if (!action.has_message()) {
             std::erase(group, no_node);
         }
@@ -272,9 +271,9 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
         update_connectivity();
     }
-    // Tell the monitor about the fault. Skip this for `restart` and `resume`, which have already
-    // told the monitor. Those two actions must do so earlier, because they can change the leader
-    // immediately, and the monitor has to learn of a fault before the resulting leader change.
+    // Tell the monitor about the fault, unless the action is `restart` or `resume`. These two
+    // actions can change the leader immediately, so they have already told the monitor. The monitor
+    // must learn of a fault before it sees the resulting leader change.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
         action.kind != ActionKind::resume) {
         monitor_.on_fault(now_);

@@ -364,8 +364,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             if (action.drift_ppb) {
                 repair.drift_ppb = configured_drift(node);
             }
-            // The repair restores the clock to its configured behaviour. Compute the offset that
-            // the configured clock has at the time of the repair, including the drift up to then.
+            // Compute the offset that the clock would have at the time of the repair if the fault
+            // had never happened. This offset includes the configured drift.
             if (action.clock_offset) {
                 const std::int64_t then = (now_ + after).ns;
                 repair.clock_offset =
@@ -401,9 +401,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     if (action.kind != ActionKind::set_link) {
         return;
     }
-    // The repair above resets the affected links to the network's default settings. That is wrong
-    // for links that the configuration gives settings of their own, so schedule a second repair
-    // that restores those settings.
+    // The repair above resets the affected links to the network's defaults. But the configuration
+    // may give a link its own settings. Schedule a second repair to restore them.
     const auto between = [&](NodeId from, NodeId to) {
         const auto in = [](const std::vector<NodeId>& group, NodeId id) {
             return std::find(group.begin(), group.end(), id) != group.end();
@@ -422,8 +421,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     }
 }
 
-// Records that an action was skipped. Skipping counts as a step of the run, and every step needs a
-// trace row, so the skipped action gets one too.
+// Records that an action was skipped. A skipped action still counts as a step of the run, so it
+// needs a trace row.
 void SimulationCore::skip_action(ActionKind kind, NodeId node, NoteFormat<> why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
@@ -624,9 +623,8 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
-            // These policies measure the timeout in ticks of a periodic clock. That clock keeps
-            // running when the timer is armed, so the first tick can come after less than a full
-            // period.
+            // These policies count the timeout in clock ticks. Setting the timer does not restart
+            // the clock, so the first tick may come early.
             const std::int64_t tick = spec.tick.ns;
             const auto phase =
                 uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);

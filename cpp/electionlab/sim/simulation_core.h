@@ -44,9 +44,9 @@ class RunState {
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        // For a scheduled restart or resume, this says which of the node's crashes or pauses the
-        // action ends (1 for the first, and so on). If the node has crashed or been paused again in
-        // the meantime, the action is skipped.
+        // A node's crashes and pauses are numbered from 1. A scheduled restart or resume stores the
+        // number of the fault that it ends. The action is skipped if the node has crashed or been
+        // paused again in the meantime.
         std::uint32_t episode = 0;
 
         /// Whether the action is a client's command that was postponed because `node` was busy.
@@ -94,10 +94,9 @@ class Counters {
  protected:
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
-    // A running total of the messages that nodes sent and received while they were leader. When a
-    // node becomes leader, the node's message count is subtracted from the total. When the node
-    // stops leading, its message count is added again. The total is therefore wrong while a node
-    // leads, so read it through `leader_traffic`, which adds the current leaders' counts.
+    // Counts the messages that nodes sent and received as leaders. Read it through
+    // `leader_traffic`, because this field is incomplete while a node leads. A node subtracts its
+    // own message count when it starts to lead, and adds its new count when it stops.
     std::int64_t led_traffic_ = 0;
     std::int64_t drops_[drop_reasons] = {};
 };
@@ -175,12 +174,12 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
-    /// Returns the most recent event. All its fields are valid only after `step` or `apply`, or
-    /// inside a stop condition of `run`. At other times some fields may be stale, because the event
-    /// loop's fast path does not fill them in.
+    /// Returns the most recent event. The event is complete after `step` or `apply`, and inside a
+    /// stop condition of `run`. At other times some fields may be stale, because the event loop's
+    /// fast path skips them.
     [[nodiscard]] const Event& last_event() const { return last_; }
-    /// Brings the monitor's measured durations, such as the time without a leader, up to the
-    /// current time.
+    /// Updates the monitor's totals, such as the time without a leader, so that they include all
+    /// time until now.
     void settle() { monitor_.advance(now_); }
 
     [[nodiscard]] std::int64_t messages_sent() const { return next_message_ - 1; }
@@ -228,11 +227,11 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     SimulationCore& operator=(const SimulationCore&);
     ~SimulationCore();
 
-    /// Continues from the point that `other` has reached, by copying its `RunState`. `other` must
-    /// have the same configuration, and its `Environment` (links and node settings) must be
-    /// unchanged since time 0. The `Environment` is therefore copied only if this simulation has
-    /// changed its own. The `Counters` are not copied, because the trials of a sweep do not report
-    /// them.
+    /// Copies the `RunState` of `other`, so that this simulation continues where `other` stopped.
+    /// `other` must have the same configuration, and must still have its initial `Environment`
+    /// (links and node settings). If this simulation has changed its own `Environment`, the initial
+    /// one is copied back. The `Counters` are not copied, because the trials of a sweep do not
+    /// report them.
     void copy_run_from(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
@@ -288,9 +287,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
                   int plan = -1, std::uint32_t episode = 0);
-    // Schedules the action that undoes a fault, such as the restart after a crash. `episode` says
-    // which of the node's crashes or pauses is meant, so that the scheduled action does not end a
-    // later crash or pause by mistake.
+    // Schedules the repair of a fault, such as the restart after a crash. `episode` identifies the
+    // crash or pause, so that the repair cannot end a later fault by mistake.
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
@@ -311,9 +309,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     bool change_links(const Action& action);
 
     // --- clocks ---
-    /// Computes a * b / c for a >= 0. The result is rounded down by default, and rounded up if
-    /// `more` is c - 1. The computation does not overflow for a <= 2^60 and clock rates b and c
-    /// between 0.5e9 and 1.5e9.
+    /// Computes a * b / c for a >= 0, and rounds down. To round up, pass c - 1 as `more`. The
+    /// computation cannot overflow if a <= 2^60 and if the clock rates b and c are between 0.5e9
+    /// and 1.5e9.
     static std::int64_t scaled(std::int64_t a, std::int64_t b, std::int64_t c,
                                std::int64_t more = 0) {
         return (a / c) * b + ((a % c) * b + more) / c;

@@ -37,9 +37,9 @@ double max_ms(const Value& option) {
 
 }  // namespace
 
-// Explains why too few voters are up to elect a leader, in a protocol with membership changes.
-// Returns an empty string if enough voters are up. Nodes may disagree about the membership, so each
-// possible candidate is tested against the set of voters that it knows.
+// Returns an explanation if too few voters are up to elect a leader, and otherwise an empty string.
+// The membership can change, so nodes may disagree about who the voters are. Each possible
+// candidate is therefore tested against its own list of voters.
 std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
     const auto can_vote = [&](NodeId node) {
         return node <= members_ && is_up(views[node - 1]) &&
@@ -63,8 +63,8 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
 
 std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
-        // The protocol says that no node can be elected under the cluster-wide options. But some
-        // nodes may override those options, so ask again with each such node's options.
+        // With the cluster-wide options, no node can be elected. But some nodes have their own
+        // options, so repeat the check with those.
         for (const auto& [node, own] : own_options_) {
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
                 return "";
@@ -170,7 +170,7 @@ std::optional<Duration> Simulation::median_round_trip() const {
     };
     const std::vector<NodeId> services = needed_services();
     const std::size_t answers = description_->about.majority ? quorum_size(members_) - 1 : 1;
-    // Examine only this many nodes, because the nodes of a large cluster are much alike.
+    // Limit the number of nodes to examine, because the nodes of a large cluster are similar.
     constexpr NodeId most = 50;
     std::optional<Duration> shortest;
     for (NodeId node = 1; node <= std::min(members_, most); ++node) {
@@ -215,9 +215,8 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    // A protocol that does not elect by majority might be blocked by a single missing node or cut
-    // link. Whether it is blocked depends on the protocol, so report such a fault only as a likely
-    // cause.
+    // If the protocol does not elect by majority, one missing node or cut link may block it. This
+    // is not true of every protocol, so report the fault only as a likely cause.
     if (!description_->about.majority) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +

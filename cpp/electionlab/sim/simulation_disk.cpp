@@ -7,9 +7,8 @@
 namespace electionlab {
 
 // Starts the disk write that the handler requested, if any. Returns the time at which the handler's
-// messages may be sent. It also updates the "published" copy of the node's disk, which the
-// invariants are checked against. That copy holds the disk state that the node's messages have
-// revealed to other nodes.
+// messages may be sent. Also updates the "published" disk, which is the disk state that the node's
+// messages have revealed to other nodes. The invariant checks use this state.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
     if (has_.invariants) {

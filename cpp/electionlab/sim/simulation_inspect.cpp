@@ -158,9 +158,9 @@ std::uint64_t Simulation::fingerprint() const {
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
         } else if (p.tags.kind == PendingKind::timer) {
-            // A queued timeout stores its timer's sequence number, only to detect whether the timer
-            // was reset or cancelled after it expired. Hash the result of that test (`stale`),
-            // because the number itself does not affect the run.
+            // Hash only whether the queued timeout is stale. It is stale if its timer was reset or
+            // cancelled after expiring. The timer's sequence number reveals this, but has no other
+            // effect on the run.
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);

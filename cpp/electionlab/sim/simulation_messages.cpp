@@ -1,5 +1,5 @@
-// The part of `Simulation` that loses, duplicates and reorders messages, and applies actions to
-// them.
+// The part of `Simulation` that handles message faults (loss, duplication and reordering) and
+// actions on messages.
 #include <algorithm>
 #include <utility>
 
@@ -83,9 +83,9 @@ Instant& Simulation::last_arrival(NodeId from, NodeId to) {
     return last_arrival_.at(from, to);
 }
 
-// Returns the earliest time at which a message that leaves now may arrive on the FIFO link from
-// `from` to `to`. That is the latest arrival time of the messages that have already left. Messages
-// that still wait for a disk write have not left, so the new message may overtake them.
+// Returns the earliest time at which a new message may arrive on the FIFO link from `from` to `to`.
+// It must not overtake any message in flight on that link. It may overtake messages that are still
+// waiting for a disk write, because they have not left yet.
 Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
     Instant last;
     queue_.for_each([&](const QueueKey& key) {
@@ -288,10 +288,10 @@ bool Simulation::act_on_message(const Action& action) {
     return true;
 }
 
-// Marks the messages that left their sender while their link was cut, so that they are lost even if
-// the link is restored before they arrive. Call this function before restoring links. Only messages
-// that waited for a disk write need the mark, because all others are dropped as they are sent. If
-// the write finishes at the current instant, the message counts as having left.
+// Marks the messages that were sent on a cut link. They are then lost even if the link is restored
+// before they arrive. Call this function before restoring links. Only messages that waited for a
+// disk write need the mark, because a cut link drops other messages immediately. A message counts
+// as sent if its write has finished, even at the current instant.
 void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;

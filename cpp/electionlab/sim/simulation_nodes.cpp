@@ -17,8 +17,8 @@ void Simulation::forget_memory(NodeId node) {
     protocol_->memory_type().create(memory);
 }
 
-// Tells the monitor if the cluster membership, as the leader sees it, has changed. The monitor
-// needs the membership to decide whether a majority, or every member, follows the leader.
+// Passes any change in the leader's list of members to the monitor. The monitor needs this list to
+// decide whether a majority or all members follow the leader.
 void Simulation::follow_configuration() {
     const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
     const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
@@ -109,9 +109,9 @@ bool Simulation::set_timer(NodeId node, const Action& action) {
     return true;
 }
 
-// Overwrites fields of a node's state. The invariants compare the disk state with an earlier copy
-// of it. This function overwrites that copy and the durable state too, so the overwrite itself does
-// not count as a violation.
+// Overwrites fields of a node's state. The invariants compare the disk state with an earlier copy,
+// so they could report this change as a violation. To prevent that, this function also updates the
+// copy and the durable state.
 bool Simulation::set_state(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
     if (!slot.up) {
@@ -156,9 +156,8 @@ bool Simulation::set_options(NodeId node, const Action& action) {
     return std::exchange(own_options_[node], changed).given != changed.given;
 }
 
-// Sets up the random streams of all timers of a node that has a `timeout_seed`. `arm` creates a
-// timer's stream only if the timer has none yet, so `arm` never needs to check for a
-// `timeout_seed`.
+// Creates a random stream for each timer of a node that has a `timeout_seed`. `arm` reuses these
+// streams, so it does not need to check for a `timeout_seed`.
 void Simulation::seed_timeouts(NodeId node) {
     for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
         const auto place = layout_.place(slot);
@@ -206,8 +205,7 @@ bool Simulation::crash(NodeId node) {
     }
     ++slot.incarnation;
     slot.paused = false;
-    // A node with `slot.plain` set always has an empty inbox, so only other nodes need their inbox
-    // cleared.
+    // Clear the node's inbox. If `slot.plain` is true, the inbox is already empty.
     if (!slot.plain) {
         clear_inbox(node);
     }
@@ -237,8 +235,8 @@ bool Simulation::crash(NodeId node) {
     }
     copy_disk(cell_of(slot), stable_of(slot));
     forget_memory(node);
-    // Messages that wait for an unfinished disk write have not left the node, so the crash must
-    // discard them. Move them to `held_messages_`, from where they are dropped below.
+    // The crash must discard messages that are waiting for a disk write, because they have not left
+    // the node. Move them to `held_messages_`. The code below then drops them.
     if (slot.disk_ready > now_) {
         hold_unsent(node);
     }

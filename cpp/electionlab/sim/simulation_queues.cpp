@@ -138,7 +138,7 @@ void Simulation::record_wait(std::uint32_t slot, WaitReason why) {
     }
 }
 
-// Reports a leader as paused if a disk write or a slow message will block it for at least
+// Reports a leader as paused if it will be busy with a disk write or a message for at least
 // `stall_threshold`. The node counts as a leader again when it handles its next event.
 void Simulation::check_stall(NodeId node) {
     View view = views_[node - 1];

@@ -1,10 +1,10 @@
 // A table of the deadlines of all timers. Each timer has a fixed entry (its slot), so re-arming a
 // timer only overwrites that entry.
 //
-// The earliest deadline is found with a tree. Each tree node, called a block, has 64 children and
-// caches which timer below it expires first. A block is scanned again only after the cached timer
-// has changed. For small clusters this is faster than a heap, because most heartbeats re-arm a
-// timer that is not the earliest, and so cause no scan.
+// A tree finds the earliest deadline. Each tree node (a block) has 64 children, and caches the
+// earliest timer in its subtree. A block is rescanned only after that timer changes. For small
+// clusters the tree is faster than a heap, because most heartbeats do not re-arm the earliest timer
+// and so need no scan.
 #pragma once
 
 #include <algorithm>
@@ -79,8 +79,8 @@ class TimerTable {
         }
     }
     EL_HOT void expire(std::size_t slot) { set(slot, Instant::never(), slots_[slot].order); }
-    /// Counts one more random timeout for this timer, and returns the new count. The count serves
-    /// as the position in the timer's random stream.
+    /// Increments and returns the number of random timeouts that this timer has drawn. The number
+    /// is used as the position in the timer's random stream.
     EL_HOT std::uint32_t draw(std::size_t slot) { return ++slots_[slot].draws; }
     EL_HOT RandomStream& stream(std::size_t slot) { return slots_[slot].stream; }
     /// Clears the timers' cached random streams, because a run with another trial number needs
@@ -105,9 +105,10 @@ class TimerTable {
         }
         return earliest_;
     }
-    /// Returns whether every timer is due after the event with the time `at` and the sequence
-    /// number `order`. The event is first compared with a cached lower bound on the deadlines. The
-    /// function searches for the earliest timer only if that comparison is inconclusive.
+    /// Returns whether an event comes before all timers. The event has the time `at` and the
+    /// sequence number `order`. The function first compares the event with a cached lower bound on
+    /// the timers' deadlines. It searches for the earliest timer only if that comparison does not
+    /// decide the answer.
     [[nodiscard]] EL_HOT bool none_before(std::int64_t at, std::uint64_t order) {
         if (before({at, order}, first_)) {
             return true;
@@ -124,10 +125,10 @@ class TimerTable {
         return a.at < b.at || (a.at == b.at && a.order < b.order);
     }
 
-    // Updates the search tree after the timer at index `slot` has changed. Each tree node (block)
-    // caches which timer below it expires first. If a block had cached the changed timer, its cache
-    // is invalidated. If the changed timer now expires before the cached timer, it takes that
-    // timer's place.
+    // Updates the search tree after the timer at index `slot` has changed. Each block of the tree
+    // caches the earliest timer in its subtree. If the cached timer is the one that changed, the
+    // block clears its cache. If the changed timer is now earlier than the cached timer, the block
+    // caches it instead.
     EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
@@ -151,7 +152,8 @@ class TimerTable {
         first_ = slots_[earliest_];
     }
 
-    // Returns the index of the earliest timer below the tree nodes [begin, end) of the given level.
+    // Searches the subtrees [begin, end) at `level` of the tree. Returns the index of their
+    // earliest timer.
     std::size_t find(std::size_t level, std::size_t begin, std::size_t end) {
         std::vector<std::size_t>& blocks = levels_[level];
         std::size_t best = unknown;
@@ -168,8 +170,8 @@ class TimerTable {
     }
 
     // Returns the index of the earliest timer in [begin, end), and sets `others_` to the second
-    // earliest deadline. The entry at `end` is temporarily given the deadline -1 as a sentinel, so
-    // that the loop can skip late timers without a bounds check.
+    // earliest deadline. During the scan, the entry at `end` is a sentinel with deadline -1. The
+    // loop can then skip timers with later deadlines without a bounds check.
     std::size_t scan(std::size_t begin, std::size_t end) {
         Slot* const slots = slots_.data();
         const std::int64_t behind = std::exchange(slots[end].at, std::int64_t{-1});

@@ -63,9 +63,9 @@ void Trace::cut_back(std::int64_t from) {
     std::size_t body_end = bodies_.size();
     while (rows > 0 && c.step[rows - 1] >= from) {
         --rows;
-        // The trace rows for the sending and the arrival of a message share one stored copy of the
-        // message's fields. The `send` row comes first, so free that copy only when the `send` row
-        // is removed.
+        // A message's fields are stored once, and both its `send` row and its arrival row refer to
+        // them. Rows are removed from the end, so free the fields only when the `send` row is
+        // removed.
         if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::send)) {
             body_end = std::min(body_end, static_cast<std::size_t>(c.body[rows]));
         } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) &&
@@ -147,8 +147,7 @@ EL_SMALL Value::Dict arguments_of(const Value& action) {
     Value::Dict arguments;
     if (const auto* all = action.get_if<Value::Dict>()) {
         for (const auto& [name, value] : *all) {
-            // A "fields" entry that is null means the same as an empty dictionary. Leave it out in
-            // both cases, so that both give the same result.
+            // Leave out "fields" if it is null or an empty dictionary, because both mean the same.
             const bool is_empty = name == "fields" && value.keys().empty();
             if (name != "action" && name != "node" && name != "copy" && !is_empty) {
                 arguments.emplace_back(name, value);
@@ -338,9 +337,8 @@ EL_SMALL void Trace::add_details(const TraceRow& row, Value::Dict& entry) const 
     if (row.kind == RowKind::violation) {
         entry.emplace_back("invariant", Value(texts_[static_cast<std::size_t>(row.body)]));
     } else if (Value::Dict arguments = arguments_of(action_of(row)); !arguments.empty()) {
-        // Store the action's arguments under the key "fields". The row's explanatory note, which is
-        // added below, can write the same key. There is no conflict, because the notes of actions
-        // have no fields.
+        // Store the action's arguments under the key "fields". The note added below does not
+        // overwrite this key, because an action's note has no fields.
         entry.emplace_back("fields", Value(std::move(arguments)));
     }
     if (row.text >= 0) {

@@ -1,8 +1,8 @@
 // Lets a caller stop the engine in the middle of an event.
 //
-// A run can normally be stopped only between events. That is not enough when replaying an untrusted
-// file, because a single action can touch millions of links. Every loop whose length such a file
-// controls must therefore call `Watchdog::poll`.
+// A run can normally be stopped only between events. But a single action in an untrusted file can
+// touch millions of links. So a loop must call `Watchdog::poll` if a replayed file controls how
+// long the loop runs.
 #pragma once
 
 #include <functional>

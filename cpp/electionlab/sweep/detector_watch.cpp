@@ -7,8 +7,8 @@
 namespace electionlab {
 namespace {
 
-/// Runs a cluster and counts how often and for how long the node `experiment.watcher` suspects that
-/// the node `experiment.watched` has failed.
+/// Runs a cluster and records when `experiment.watcher` suspects that `experiment.watched` has
+/// failed. It counts the suspicions and adds up their durations.
 struct SuspicionTracker {
     const DetectorWatch& experiment;
     Cluster& cluster;

@@ -1,10 +1,10 @@
 // Simulated runs (trials) that measure a failure detector. They measure how often the detector
 // suspects a live node, and how fast it detects a crash.
 //
-// The trials work with any protocol, because they only read which leader each node follows. One
-// node (the watcher) counts as suspecting another node (the watched node) whenever it does not
-// follow that node as its leader. The trials therefore measure the detector's effect on the
-// election, not its internal state.
+// The trials work with any protocol, because they read only which leader each node follows. If the
+// watching node does not follow the watched node, the trials count this as a suspicion. They
+// therefore measure how the detector affects the election, and never read the detector's internal
+// state.
 //
 // Source of the measures: W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure
 // Detectors", IEEE Transactions on Computers 51(5), 2002, section 2.
@@ -40,13 +40,13 @@ struct DetectorWatch {
 
 /// The measurements of a failure detector, with one array per measure and one entry per trial.
 struct DetectorTable {
-    /// How often the watcher began to suspect the watched node while that node was alive.
+    /// How many times the watcher began to suspect the watched node while that node was alive.
     std::vector<std::int64_t> mistakes;
     /// The total time for which the watcher suspected the watched node while that node was alive.
     std::vector<double> suspected_ms;
-    /// The time from the crash until the watcher began to suspect the crashed node permanently. It
-    /// is 0 if that suspicion began before the crash. It is NaN if the watcher still trusts the
-    /// node when the trial ends.
+    /// The time from the crash until the watcher suspected the crashed node and never trusted it
+    /// again. The value is 0 if this suspicion began before the crash. It is NaN if the watcher
+    /// still trusts the node when the trial ends.
     std::vector<double> detection_ms;
 };
 

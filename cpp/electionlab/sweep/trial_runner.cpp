@@ -15,10 +15,10 @@ constexpr double none = std::numeric_limits<double>::quiet_NaN();
 // The number of events that a trial runs before it checks again whether it was cancelled.
 constexpr std::int64_t slice = 4096;
 
-// Returns the latest time at which a trial can apply its first action, such as a crash. The events
-// that all trials share (`SharedPrefix`) are simulated in advance up to this time. If there are no
-// actions, a trial may end at any event. The function then returns a time before 0, so that nothing
-// is simulated in advance.
+// Returns the latest possible time of a trial's first action, such as a crash. All trials begin
+// with the same events (`SharedPrefix`), which are simulated in advance up to this time. Returns a
+// negative time if there are no actions. Nothing is then simulated in advance, because a trial may
+// end at any event.
 Instant latest_first_action(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
     for (const Experiment::TimedAction& moment : experiment.moments) {
@@ -85,9 +85,8 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
             return false;
         }
         if (simulation_.protocol().has().side_effects) {
-            // Check for a livelock, in which events keep running but time never advances. The check
-            // applies only to protocols written in Python, which are the only ones that declare
-            // side effects.
+            // Check for a livelock, in which events keep running but time never advances. Only
+            // protocols written in Python declare side effects, so only they are checked.
             livelock.count(simulation_.now(), slice);
         }
     }
@@ -160,10 +159,10 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& before = baseline_.measures;
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
-    // Returns when a stage of the failover (such as "elected") was first reached, in ms since the
-    // start of the measurement. A new leader may fail before all nodes follow it, and then only a
-    // later failover reaches the remaining stages. The search therefore covers all failovers of the
-    // measurement.
+    // Returns the time at which a failover stage (such as "elected") was first reached. The time is
+    // in ms since the measurement began. All failovers of the measurement are searched, because a
+    // failover can end before its last stage. This happens if the new leader fails before all nodes
+    // follow it.
     const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {

@@ -24,7 +24,7 @@ C = TypeVar("C", bound=Callable[..., Any])
 
 
 class CallError(ValueError, TypeError):
-    """Raised when a call has a missing, unknown or extra argument, or one of the wrong type."""
+    """Raised when an argument is missing, unknown, extra or of the wrong type."""
 
 
 def explained(target: C) -> C:
@@ -130,8 +130,8 @@ def _wrong_type(
     try:
         bound = signature.bind(*args, **given).arguments
     except TypeError:
-        # The call passed keywords that the function accepts but does not list in its signature. The
-        # arguments then cannot be matched to type annotations, so report no type error.
+        # The call has keywords that the function accepts but its signature does not list. The
+        # arguments cannot be matched to their type annotations, so do not report a type error.
         return None
     if isinstance(error, ValueError) and re.match(r"[\w.\[\]'\"-]+(=|: )", str(error)):
         # The message starts with "name=" or "name: ", so it already names the invalid argument.

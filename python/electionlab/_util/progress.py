@@ -31,7 +31,7 @@ _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None
 
 
 def bytes_text(count: float) -> str:
-    """Formats a number of bytes with a unit, such as "12.3 MB"."""
+    """Formats a byte count as text such as "12.3 MB"."""
     for unit in ("B", "kB", "MB"):
         if count < 1000:
             return f"{count:.3g} {unit}" if unit != "B" else f"{count:.0f} B"
@@ -80,11 +80,11 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
         # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
-    # Give tqdm the terminal's width, with a fallback value from `shutil`. On its own, tqdm prints
-    # nothing in a terminal that does not report its width.
+    # Pass the terminal's width to tqdm, because tqdm prints nothing if the terminal does not report
+    # a width. `shutil` returns a default width in that case.
     columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
-    # If stderr is redirected to a file, every redraw of the progress bar stays in that file. So
-    # redraw the bar only every 10 s in that case, unless the user explicitly asked for a bar.
+    # Redraw the bar only every 10 s if stderr goes to a file, because the file keeps every redraw.
+    # This limit does not apply if the user explicitly asked for a bar.
     interactive = sys.stderr.isatty() or columns is None or not delayed
     return tqdm(
         leave=False, delay=1e-9, ncols=columns, mininterval=0.1 if interactive else 10.0, **options
@@ -93,7 +93,9 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
 
 @contextmanager
 def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
-    """Yields a progress callback that takes the number of finished items and their total.
+    """Yields a progress callback.
+
+    Its arguments are the number of finished items and the total number of items.
 
     If ``progress`` is a function, it is used as the callback. Otherwise the callback draws a
     progress bar.

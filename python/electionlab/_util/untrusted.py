@@ -281,7 +281,7 @@ def _children(value: Any) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         raise ValueError("a number that is too large")
     if isinstance(value, str) and not value.isascii():
-        # Encoding raises an error if the string is not valid Unicode (an unpaired surrogate).
+        # `encode` raises an error if the string is invalid Unicode (it has an unpaired surrogate).
         value.encode()
     return ()
 

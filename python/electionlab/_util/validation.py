@@ -43,7 +43,7 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 class Named(dict[str, T]):
     """A dict that reports an unknown key with a ValueError, which lists the valid keys."""
 
-    #: The word for a key in the error message, such as "preset" or "measure".
+    #: What the error message calls a key, for example "preset" or "measure".
     kind = "name"
 
     def __missing__(self, name: Any) -> T:

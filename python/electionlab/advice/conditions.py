@@ -60,7 +60,7 @@ class Time:
         return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, lognormal)
 
     def exceeded_by(self, share: float) -> float:
-        """Returns the duration in ms that only the fraction ``share`` of all samples exceeds."""
+        """Returns the (1 - ``share``) quantile of the duration, in ms."""
         low, high = 1e-7, 1e9
         for _ in range(6):
             times = np.geomspace(low, high, 64)
@@ -126,8 +126,8 @@ def _one_way(trip: Time, calm: bool) -> Any:
     if calm or not half or trip.delay.spec["kind"] == "constant":
         return 0.95 * half, 1.05 * half
     # Derive the one-way delays from the round-trip times. A slow round trip is usually slow in only
-    # one direction. So one-way delays have spikes half as often as round trips, but each spike is
-    # just as large.
+    # one direction. So a one-way delay spikes half as often as a round trip does, but by the same
+    # amount.
     spikes = {100 - 50 * 0.1**k: trip.exceeded_by(0.1**k) - half for k in range(1, 7)}
     return percentiles({10: trip.exceeded_by(0.9) / 2 or half, 50: half, **spikes})
 

@@ -26,11 +26,11 @@ from electionlab.sweeps.run import sweep
 
 HOURS_PER_MONTH = 30 * 24
 MONTH_MS = HOURS_PER_MONTH * 3_600_000
-#: To save simulations, stalls of similar length are grouped into classes, and only one length per
-#: class is simulated. This is the ratio of the longest to the shortest stall in a class.
+#: The ratio of the longest to the shortest stall in one group. Stalls of similar length form a
+#: group, and only one length per group is simulated, to save time.
 _CLASS_RATIO = 1.07
-#: The number of leader changes that a simulation without faults must show for their rate to be
-#: measured reliably. With fewer changes, the rate is normally computed by `network_formula`.
+#: The simulated rate of leader changes is trusted if the fault-free simulation shows at least this
+#: many changes. Otherwise the rate normally comes from `network_formula`.
 _ENOUGH_EVENTS = 20
 #: The factor by which the result of `network_formula` may be off. The reported interval runs from
 #: result / factor to result * factor.
@@ -91,14 +91,14 @@ class Costs:
     # --- after a crash ----------------------------------------------------------------------------
 
     def failovers_ms(self) -> Array:
-        """Simulates leader crashes, and returns the time in ms until each next election.
+        """Simulates leader crashes, and returns the time in ms to elect a new leader in each run.
 
         The time is NaN for a run in which no new leader is elected.
         """
         model, load = self.model, []
         if self.family in ("etcd", "hashicorp") and self.conditions.writes_per_second:
-            # Simulate client writes. With writes in progress, some members' logs lag behind at the
-            # crash, and those members cannot win the election.
+            # Simulate client writes, because they affect the election. Some members' logs then lag
+            # behind when the leader crashes, so those members cannot win.
             gap_ms = max(1000 / self.conditions.writes_per_second, model.interval_ms / 2)
             write = actions.command("leader", "Propose", value=1)
             load = [actions.at_random(write, every_ms=min(gap_ms, 1e9), repair_after_ms=False)]
@@ -124,9 +124,9 @@ class Costs:
         """
         members, timeout = self.conditions.members, self.model.longest_ms / 2
         a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
-        # `period` is the time between two of a follower's checks for a silent leader, from 1 to 2
-        # timeouts. A crash is more likely to fall into a long period than into a short one, and the
-        # square root produces that bias.
+        # A follower checks periodically whether the leader is silent. `period` is the time between
+        # two checks, and is 1 to 2 timeouts long. The square root favours long periods, because a
+        # crash is more likely to fall into a long period.
         period = np.sqrt(1 + 3 * a)
         noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
@@ -172,7 +172,7 @@ class Costs:
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
 
     def of_network(self) -> tuple[Estimate, Rate]:
-        """Estimates the cluster's message rate and the leader changes that the network causes.
+        """Estimates how many messages are sent, and how often the network causes a leader change.
 
         Returns the messages per minute, and the leader changes per month due to packet loss and
         latency.
@@ -185,7 +185,7 @@ class Costs:
         return messages, Rate(Estimate(lognormal, low, high, 0, 0), heavy)
 
     def network_formula(self, *, heavy: bool = False) -> float:
-        """Computes how often per month the leader loses its majority to packet loss and delays."""
+        """Computes how many times a month packet loss and delays cost the leader its majority."""
         rates = []
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
@@ -217,8 +217,8 @@ class Costs:
         chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
         limit = self.model.leader_timeout_ms
         # Compute how long a heartbeat's round trip may take before the leader times out. The
-        # timeout starts when the previous reply arrives. That reply arrives one round trip after
-        # the previous heartbeat, which is sent one interval before this heartbeat.
+        # timeout starts at the previous reply. So it starts one round trip after the previous
+        # heartbeat, and this heartbeat leaves one interval after the previous heartbeat.
         if self.family != "kubernetes":
             limit += trip.median - interval
         times = limit * np.geomspace(1, 30, 80)
@@ -229,7 +229,9 @@ class Costs:
     # --- stalls -----------------------------------------------------------------------------------
 
     def of_stalls(self, stalls: Stalls) -> Rate:
-        """Estimates the leader changes per month that stalls (pauses, slow fsyncs, outages) cause.
+        """Estimates how many leader changes per month are caused by stalls.
+
+        A stall is a pause, a slow fsync or an outage.
 
         It simulates stalls of many lengths, and weights each outcome by how often stalls of that
         length occur.
@@ -248,8 +250,8 @@ class Costs:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
             return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
 
-        # If stalls of one length depose the leader in every simulated run, longer stalls will too.
-        # Find that length by bisection, so that the longer stalls need no simulation.
+        # Use bisection to find the shortest stall that deposes the leader in every run. Longer
+        # stalls will depose it too, so they need no simulation.
         certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
         outcomes, heavy, unseen = [], [], 0.0
         for k in classes:
@@ -296,7 +298,7 @@ class Costs:
             moments += [(first, actions.set_disk("leader", length_ms)), ((first, last), write)]
         else:
             # The API server's outage should begin at a random point between two lease renewals. The
-            # outage's time is fixed, so trigger a renewal at a random time before it instead.
+            # outage starts at a fixed time, so randomise the time of the preceding renewal instead.
             begin, end = self._outage(stalls)
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
@@ -308,8 +310,8 @@ class Costs:
         runs = self._run(stall, trials, network=self._calm)
         if self.family == "etcd":
             return np.asarray((runs["rounds"] > 0) | (runs["censored"] > 0))
-        # When a paused leader resumes, the simulator counts that as a new leadership. Do not count
-        # it as a leader change here.
+        # The simulator counts a new leadership when a paused leader resumes. The leader has not
+        # changed, so ignore that leadership.
         resumed = int(stalls.kind == "pause")
         return np.asarray((runs["leaderships"] > resumed) | (runs["censored"] > 0))
 
@@ -351,7 +353,9 @@ def _count_distribution(chances: Array) -> Array:
 
 
 def _with_lasting_timeouts(rates: Array) -> float:
-    """Returns etcd's average leader changes per month, weighted by how long each term lasts.
+    """Returns the mean number of etcd leader changes per month.
+
+    Each term is weighted by its duration.
 
     An etcd follower draws its random election timeout once per term. Each value in ``rates`` is the
     number of leader changes per month for one draw of the timeouts. A term with long timeouts

@@ -1,7 +1,7 @@
 """Formats durations and leader changes per month for the table and the figure of `advise`."""
 
-#: A rate of leader changes per month that is too small to matter (about one change in eight years).
-#: All lower rates are treated as equally good.
+#: Below this number of leader changes per month, all rates count as equally good. It equals about
+#: one change in eight years.
 NEGLIGIBLE = 0.01
 
 

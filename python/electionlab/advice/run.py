@@ -135,8 +135,8 @@ def _conditions(
         if time.p99 > 30_000:
             raise ValueError(f"{name}={time}: must be at most 30 s at p99")
     writes = _number("writes_per_second", given["writes_per_second"], 10**6)
-    # Writes that queue up share one fsync, so a disk never does more fsyncs than it can complete
-    # back to back. Limit the rate to that number.
+    # Limit the write rate to the number of fsyncs that the disk can complete per second. Extra
+    # writes cause no extra fsyncs, because queued writes share one fsync.
     writes = min(writes, 1000 / max(float(fsync.delay.sample_ms(10_000).mean()), 1e-3))
     if system.family in ("etcd", "kubernetes") and writes:
         stalls = [Stalls("disk", fsync, 3600 * writes), *stalls]

@@ -14,7 +14,7 @@ from electionlab.protocols.presets import presets
 
 @dataclasses.dataclass(frozen=True)
 class Model:
-    """The simulated protocol and the timing of a real system with one choice of settings.
+    """A model of a real system with given settings: a protocol to simulate, and its timing.
 
     Attributes:
         protocol: The protocol to simulate.
@@ -100,8 +100,8 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    # An idle leader sends an empty AppendEntries every one to two times the setting CommitTimeout
-    # (50 ms), so every 75 ms on average. Only Nomad scales CommitTimeout by `multiplier`.
+    # An idle leader waits 50 to 100 ms between empty AppendEntries messages, or 75 ms on average.
+    # The 50 ms is the setting CommitTimeout. Only Nomad scales it by `multiplier`.
     return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 

@@ -35,7 +35,7 @@ CAUSES = {
 
 
 def judge(case: Incident) -> Verdict:
-    """Tries the rules below in order, and returns the first cause of the leader change found."""
+    """Returns the cause of the leader change. The first rule that finds a cause decides."""
     rules = (
         _handed_over, _reported_exit, _process_ended, _log_missing, _clocks_unaligned,
         _reported_stall, _stopped_ticking, _missed_deadline, network.quorum_lost,
@@ -55,9 +55,9 @@ def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
     """
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
-    # Some logs are incomplete. But if the other members elected a new leader without the old
-    # leader, they must have been healthy. In that case, complete logs of the old and the new leader
-    # are enough.
+    # Some logs are incomplete. Complete logs from the old and the new leader are enough if the old
+    # leader took no part in the election. The other members must then have been healthy, because
+    # they elected the new leader on their own.
     return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
 
 
@@ -69,7 +69,7 @@ def _incomplete(case: Incident) -> Verdict:
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
-    """Returns the verdict "unknown" for a leader change whose old leader is uncertain.
+    """Returns the verdict "unknown" if the logs do not show who the previous leader was.
 
     The caller uses this verdict if the logs may lack an election, so that an unknown member may
     have led between the two known leaders.
@@ -122,9 +122,9 @@ def _handed_over(case: Incident) -> Verdict | None:
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     if case.form is HASHICORP and not case.exited("follower"):
-        # The candidate logged no timeout, which suggests a leadership transfer. But the log line of
-        # the timeout may just be missing. A timeout means that the old leader was unreachable, so
-        # accept the transfer only if a log line shows that the old leader was reachable.
+        # The candidate logged no timeout. Either the leadership was transferred, or the timeout's
+        # log line is missing. After a real timeout the old leader would be unreachable. So report a
+        # transfer only if a log line shows that the old leader was reachable.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
         if not (case.old and answers) or case.suspicions:
             return None
@@ -184,9 +184,9 @@ def _process_ended(case: Incident) -> Verdict | None:
         and closed[0].at > case.elected - case.timeout / 2
         and not restart
     ):
-        # The election came less than half a timeout after the old leader's connections closed,
-        # which is too soon for a follower to time out. The leader may therefore have handed over
-        # its leadership, so do not conclude that it was killed.
+        # The old leader's connections closed less than half a timeout before the election. No
+        # follower can time out that fast. The leader may therefore have handed over its leadership,
+        # so do not conclude that it was killed.
         return None
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
@@ -283,8 +283,8 @@ def _reported_stall(case: Incident) -> Verdict | None:
     if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
         unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
     if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
-        # The leader logged no slow disk sync, but etcd logs only syncs that take at least a second.
-        # This stall was shorter, so either the disk or a pause may have caused it. Give no verdict.
+        # Give no verdict, because either a slow disk or a pause may have caused this stall. etcd
+        # logs a disk sync only if it takes at least a second, and this stall was shorter.
         return None
     length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
@@ -319,7 +319,7 @@ def _stopped_ticking(case: Incident) -> Verdict | None:
 
 
 def _missed_deadline(case: Incident) -> Verdict | None:
-    """Concludes that the old leader was paused if it stepped down later than expected.
+    """Detects a pause by checking whether the old leader stepped down later than expected.
 
     A running leader that has lost its majority steps down by a known deadline, even if it is cut
     off from the network.
@@ -329,20 +329,21 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
-        # A hashicorp/raft leader logs how long each follower has been silent, but omits the
-        # duration if it exceeds three lease timeouts. A running leader reports the silence after
-        # about one lease timeout. So a longer or missing duration means that the leader was paused.
+        # A running hashicorp/raft leader logs a silent follower after about one lease timeout. The
+        # line states the length of the silence, unless it exceeds three lease timeouts. So the
+        # leader was paused if the length is too great or is missing.
         logs = (case.own, case.record.unattributed)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
-            # The leader's log file begins with the line in which it steps down. Its reports of
-            # silent followers may have come just before that line, so their absence proves nothing.
+            # The leader's log file starts at the line where the leader steps down. The leader may
+            # have reported silent followers just before the file starts, so the missing reports
+            # prove nothing.
             return None
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
     elif case.form is HASHICORP and not late and case.new != case.old:
-        # A running leader that is cut off from the network logs that its followers are silent. So
+        # If a running leader is cut off from the network, it logs that its followers are silent. So
         # if the old leader was unreachable but logged no such line, it was paused. This test works
         # even if the clocks are not aligned.
         missed = case.own.first("silence", case.since, case.left)
@@ -377,7 +378,7 @@ def _missed_deadline(case: Incident) -> Verdict | None:
 
 
 def _waits(case: Incident, timeout: LogEvent) -> list[float]:
-    """Returns how long a hashicorp/raft member waited before its recent timeouts, in seconds.
+    """Returns how many seconds a hashicorp/raft member waited each time before timing out.
 
     The member does not log its configured election timeout. But it always waits at least that long,
     so each wait is an upper bound for the setting.
@@ -408,8 +409,8 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
             link = case.own.all("reached silence link", case.since, case.left, member)
             if timeout.peer == case.old and link and link[-1].kind == "reached":
                 # The leader's last log line about this follower shows a working link, so heartbeats
-                # were arriving. In that case, any timeout well below the cluster's usual timeout
-                # counts as too short.
+                # were arriving. The follower's timeout therefore counts as too short if it is well
+                # below the cluster's usual value.
                 limit = 0.6 * case.timeout
         if wait <= limit:
             text = (
@@ -444,9 +445,9 @@ def _deposed(case: Incident) -> Verdict | None:
         and case.form is HASHICORP
         and not case.own.all("silence", case.since, exit.at, member)
     ):
-        # A running hashicorp/raft leader logs a warning when a follower falls silent. This leader
-        # logged none for the follower that deposed it, so the leader itself may have stalled. Give
-        # no verdict.
+        # Give no verdict, because the leader itself may have stalled. A running hashicorp/raft
+        # leader logs a warning when a follower falls silent. This leader logged no warning about
+        # the follower that deposed it.
         return None
     if not away and case.suspicions.get(member) and network.unevenly_late(case, member):
         text = (
@@ -466,8 +467,8 @@ def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -
     """Whether the logs show that the election timeout of ``member`` is not too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
-        # This member's timeout is at most 200 ms, and the leader's heartbeat interval is unknown.
-        # The interval may be the default of 100 ms, so the timeout may be too short.
+        # This member's timeout may be too short. It is at most 200 ms, and the leader's heartbeat
+        # interval is unknown and may be 100 ms (the default).
         return False
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False

@@ -44,7 +44,7 @@ class Clock:
     inversions: list[tuple[float, float]] = dataclasses.field(default_factory=list)
 
     def error(self, after: float, before: float) -> float:
-        """Returns by how many seconds the corrected times may be off in this period."""
+        """Returns the possible error of corrected timestamps in this period, in seconds."""
         near = (size for at, size in self.inversions if after - size - 1 < at < before + size + 1)
         return self.uncertainty + max(near, default=0.0)
 
@@ -107,13 +107,13 @@ def _delay(cause: LogEvent, effect: LogEvent) -> float:
 def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
-            # The logs contain lines whose author is unknown, so the times of these lines cannot be
-            # corrected. Those times may be off by as much as the largest clock offset.
+            # Some log lines belong to no known member, so their times cannot be corrected. They may
+            # be wrong by as much as the largest clock offset.
             if record.unattributed.first("stop late fsync silence"):
                 clock.uncertainty = skew
-            # The true clock offset lies between `low` and `high`, so use half that range as the
-            # uncertainty. Skip this for hashicorp/raft, because its audit rarely compares times
-            # from different logs.
+            # The true clock offset lies between `low` and `high`, so the uncertainty is half that
+            # range. Skip this for hashicorp/raft, where the audit rarely compares times from
+            # different logs.
             elif record.form is not HASHICORP:
                 clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
@@ -230,13 +230,15 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Yields the events in hashicorp/raft log ``b`` that react at once to events in log ``a``.
+    """Yields the events in log ``b`` that are immediate reactions to events in log ``a``.
+
+    Both logs come from hashicorp/raft.
 
     Each event comes with a list of its possible causes in log ``a``.
     """
     me, other = b.events[0].member, a.events[0].member
-    # Collect the log lines in which `a` becomes a candidate. The key is the leader named in `a`'s
-    # preceding timeout.
+    # Collect the log lines in which `a` becomes a candidate. Group them by the leader that `a` was
+    # waiting for when it timed out.
     campaigns = collections.defaultdict(list)
     for candidate in a.all("candidate"):
         if timeout := a.last("timeout", before=candidate.at):

@@ -16,7 +16,7 @@ from electionlab.auditing.timeline import EventIndex
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-#: A placeholder event that stands for the time before a log begins. It means that the member was a
+#: A placeholder for whatever happened before the log begins. It assumes that the member was a
 #: leader or a follower, and that no election was in progress.
 _CALM = LogEvent("calm", -math.inf)
 #: For each kind of log line, the kinds that may directly precede it in a complete log. A "start"
@@ -62,9 +62,9 @@ def gaps_in(log: EventIndex, form: Format) -> list[tuple[float, float]]:
         found += [*_etcd_terms(log), *_etcd_leaders(log)]
     else:
         found += _hashicorp_terms(log) if form is HASHICORP else _zookeeper_epochs(log)
-    # If the timestamps have only whole seconds, two different events within one second can produce
-    # identical lines, and one may have been dropped as a duplicate. So ignore gaps of up to one
-    # second in such logs.
+    # Ignore gaps of up to one second if the timestamps have only whole seconds. In such a log, two
+    # events in the same second can produce identical lines. The second line may then have been
+    # dropped as a duplicate.
     return [(a.at, b.at) for a, b in found if not (b.coarse and b.at - a.at < 1.01)]
 
 
@@ -77,7 +77,7 @@ def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
 
 
 def _etcd_terms(log: EventIndex) -> _Gaps:
-    """Finds gaps in an etcd log. A gap shows as a rise of the term that no log line explains."""
+    """Finds gaps in an etcd log by looking for term increases that no log line explains."""
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
         expected = event.term - (event.kind == "candidate" and not event.detail)

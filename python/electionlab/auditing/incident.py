@@ -81,8 +81,8 @@ class Incident:
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
         if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
-            # Other members still heard from the old leader after the failure, but its own log never
-            # shows it stepping down. That log must be incomplete, so do not rely on it.
+            # The old leader's log must be incomplete, so do not rely on it. Other members heard
+            # from the old leader after the failure, but its log never shows it stepping down.
             self.witnessed = False
 
     @property
@@ -113,9 +113,9 @@ class Incident:
             return False
         if events[-1].at > end - self.slack - 0.1 * self.timeout:
             return True
-        # This member's log ends before the election. The log may still be complete, because a
-        # healthy hashicorp/raft follower can log nothing for a long time. A candidate keeps
-        # logging, so check the member's last role.
+        # This member's log ends before the election. If the member was last a follower, the log may
+        # still be complete, because a healthy hashicorp/raft follower can go a long time without
+        # logging. A candidate would have kept logging.
         if self.form is HASHICORP:
             role = self.record.log(member).last("follower timeout candidate won")
             heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
@@ -141,9 +141,9 @@ class Incident:
         return self.settings.source == "given" or bool(logged)
 
     def _exit(self) -> LogEvent | None:
-        # Find the first log line that ends the old leader's term. A line that reports a higher term
-        # counts only for etcd, because hashicorp/raft may log such a line long after the leader has
-        # stepped down.
+        # Find the first log line that ends the old leader's term. For etcd, a line that reports a
+        # higher term also counts. For hashicorp/raft it does not count, because the line may appear
+        # long after the leader has stepped down.
         found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
         # etcd also logs "became follower" when it starts. If a "start" line follows immediately,
         # the leader restarted instead of stepping down.
@@ -194,8 +194,9 @@ class Incident:
             return False
         if self.new == self.old and exit.at > self.elected + self.slack:
             return False
-        # Other members' logs may show that the old leader had rejoined the cluster long before the
-        # log line `exit`. Its leadership had then already ended, so `exit` belongs to a later term.
+        # Check whether other members' logs show the old leader back in the cluster long before it
+        # logged `exit`. If so, its leadership had already ended, and `exit` belongs to a later
+        # term.
         margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
         kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
         if self.form is not ZOOKEEPER and self.record.all(
@@ -218,16 +219,16 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "start" and not self.own.last("won", before=exit.at):
-            # The old leader's log shows a server start, but no election win before it. If that
-            # start came long before the followers timed out, it preceded the server's leadership
-            # and so did not end it.
+            # The old leader's log shows a server start, with no election win before it. If the
+            # server started long before the followers timed out, it became leader only after this
+            # start. The start then cannot have ended its leadership.
             return exit.at > self.noticed - 4 * self.timeout
         if exit.kind == "follower":
             if exit.at > self.elected + self.slack and self.record.all(
                 "asked", self.noticed, exit.at + self.timeout / 2, self.old
             ):
-                # The old leader was already asking for votes, so it must have stepped down earlier
-                # than the log line `exit`.
+                # The old leader was already asking for votes, so it must have stepped down before
+                # it logged the line `exit`.
                 return False
             logs = (self.own, self.record.unattributed)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
@@ -250,9 +251,9 @@ class Incident:
             return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
         if self.exited("no_quorum") or self.left < self.elected:
             return lost + self.timeout + 3 * beat + self.slack
-        # An etcd leader checks once per election timeout whether a majority has answered since the
-        # last check. If the leader has missed no timer tick, the checks come at multiples of the
-        # timeout after its election, so the time of the next check can be computed.
+        # Compute when the etcd leader next checks its quorum. Each check tests whether a majority
+        # has answered since the previous check. The checks start at the leader's election and are
+        # one election timeout apart, unless the leader misses a timer tick.
         wait = self.timeout
         steady = self.own.last("won late handover", self.noticed - 3600, self.noticed)
         if steady and steady.kind == "won" and not steady.coarse:
@@ -260,7 +261,7 @@ class Incident:
         return self.noticed + 1.5 * beat + wait + self.slack
 
     def stepped_down(self) -> bool:
-        """Whether the old leader lost its majority and stepped down in time (see `deadline`)."""
+        """Whether the old leader lost its majority and stepped down by the `deadline`."""
         in_time = self.left < self.deadline() + 30 * (
             self.form is HASHICORP and self.term + 1 == self.won.term
         )
@@ -289,7 +290,7 @@ class Incident:
         return None
 
     def last_before_silence(self) -> LogEvent | None:
-        """Looks for a period in which the logs may lack an election.
+        """Looks for a period in which an election may be missing from the logs.
 
         A third member may have led during such a period, between the old and the new leader.
         Returns the log line that marks the period, or None if the logs rule out a third leader.
@@ -299,8 +300,8 @@ class Incident:
         log = self.record.log(self.won.member)
         if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
             before = log.last("timeout retry follower", before=ran.at)
-            # The winner became a candidate without timing out, so the leader of the previous term
-            # must have transferred the leadership to it. The logs lack that leader's election.
+            # The winner became a candidate without timing out, so the previous term's leader must
+            # have handed over to it. The logs do not show how that leader was elected.
             if before and before.kind == "follower":
                 return ran
             late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
@@ -311,8 +312,8 @@ class Incident:
         if not self.covered(self.won.member):
             return self.won
         # Some members' logs are incomplete, but the winner's log is complete. An etcd member logs
-        # every leader that it learns of. So the winner's log rules out a third leader, unless the
-        # winner has restarted since the old leader failed.
+        # every leader that it learns of. So the winner's log would show any other leader between
+        # the old and the new one, unless the winner restarted after the old leader failed.
         if self.form is not HASHICORP:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
@@ -406,9 +407,9 @@ class Incident:
             and verdict.cause in ("stopped", "isolated", "oneway")
             and (suspicion := self.suspicions.get(self.new))
         ):
-            # The estimated failure time may come from the old leader's clock, which may be off. So
-            # limit the estimate to between one and four election timeouts before the new leader
-            # timed out.
+            # The failure time may have been estimated from the old leader's clock, which may be
+            # wrong. So clamp the estimate. It must lie one to four election timeouts before the
+            # moment when the new leader timed out.
             began = min(max(began, suspicion.at - 4 * self.timeout), suspicion.at - self.timeout)
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 

@@ -25,8 +25,8 @@ _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
-#: Some kinds of log line do not name the member that wrote them. This table maps each such kind to
-#: the kind of line that the same member logs next. The audit copies the author from that next line.
+#: Some log lines do not say which member wrote them. The audit then takes the author from a later
+#: line. This table maps a line's kind to the kind of line that the same member logs next.
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
@@ -177,9 +177,9 @@ def _attribute(piece: Piece) -> None:
     authors = _authors(piece)
     attributed = [event for event in piece if event.member]
     turns = sum(a.member != b.member for a, b in itertools.pairwise(attributed))
-    # If the author rarely changes, the members' logs were concatenated rather than interleaved. A
-    # line without an author then gets the author of the previous or the next attributed line,
-    # whichever is nearer in time.
+    # If the author rarely changes, the members' logs were concatenated rather than interleaved. In
+    # that case, fill in each missing author from a neighbouring line. Use the previous or the next
+    # line that has an author, whichever is nearer in time.
     if authors and turns < len(authors):
         before = attributed[0]
         for after, event in zip(_next_attributed(piece, attributed[-1]), piece, strict=True):
@@ -214,7 +214,7 @@ def _stem(event: LogEvent) -> str:
 
 
 def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
-    """Finds the author of each piece of a log whose lines do not name their author.
+    """Finds out which member wrote each piece of a log, if its lines do not say so.
 
     A member cannot be the author if the piece mentions it as a peer, or if it wrote another piece
     at the same time. If only one member remains, it is the author. Otherwise the piece gets the
@@ -233,8 +233,8 @@ def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
 
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
-        # The same log may have been exported twice, with an overlap. So if two parts share several
-        # identical lines, they have the same author.
+        # Two parts come from the same member if they share several identical lines. This happens if
+        # one log was exported twice and the exports overlap.
         for other in meanwhile:
             texts = {event.text for event in other}
             if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
@@ -278,9 +278,9 @@ def _timeline(events: Piece) -> EventIndex:
     events = list(filter(is_new, events))
     runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
     for place, run in enumerate(runs):
-        # These events have timestamps in whole seconds, so estimate the fraction. Place them midway
-        # between the neighbouring events with precise timestamps. Where there is no such neighbour
-        # within the same second, use the start or end of the second.
+        # If the timestamps have only whole seconds, estimate the fraction of a second. Place the
+        # events midway between the previous and the next precise timestamp. If either of the two is
+        # missing or lies in another second, use the start or the end of the events' second instead.
         if run[0].coarse:
             low, high = run[0].at, run[0].at + 1
             if place and low < runs[place - 1][-1].at < high:
@@ -315,9 +315,9 @@ def _size(record: ClusterLog) -> int:
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)
-    # `count` may be too high, because the logs may mention one member both by address and by id.
-    # The number of votes that won the last election is a majority of the true size. So if that
-    # number does not fit `count`, derive the cluster's size from the votes.
+    # `count` may be too high, because the logs may name the same member once by address and once by
+    # id. The winner of the last election logged how many votes made a majority. If a cluster of
+    # `count` members has a different majority, compute the size from the logged votes.
     if record.form is HASHICORP:
         tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
         if tallies and count // 2 + 1 != int(tallies[0]):

@@ -63,9 +63,9 @@ def _check_ballots(record: ClusterLog) -> None:
         )
         epochs = {epoch for _, epoch in ours} & {epoch for _, epoch in theirs}
         agreed = {vote[2] for vote in heard[a] if vote[3] in zxids[b]}
-        # Keep only the epochs in which the two logs share no zxid. Two clusters may share a few
-        # zxids by chance, so raise the error if these epochs clearly outnumber the epochs with a
-        # shared zxid.
+        # Raise the error if the logs disagree in clearly more epochs than they agree. They agree in
+        # an epoch if they share a zxid in it. A few agreements prove nothing, because two clusters
+        # may share zxids by chance.
         epochs -= agreed
         if len(epochs) > 2 * len(agreed) and (ours & theirs or len(epochs) > 1):
             files = " and ".join(record.logs[member].events[0].file for member in (a, b))
@@ -73,7 +73,7 @@ def _check_ballots(record: ClusterLog) -> None:
 
 
 def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
-    """Yields a warning if the logs may come from two different clusters, but do not prove it."""
+    """Yields a warning if the logs suggest, but do not prove, two different clusters."""
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):

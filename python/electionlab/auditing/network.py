@@ -27,12 +27,12 @@ def quorum_lost(case: Incident) -> Verdict | None:
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
-        # The old leader was still out of contact during the election. Stalled followers would have
-        # reached it as soon as they resumed, so stalls are not the cause.
+        # Stalled followers are not the cause, because the old leader was still out of contact
+        # during the election. After a stall, the followers would have reached it at once.
         stalled = {}
     if stalled and _lagging(case):
-        # Followers count as stalled if they timed out late. But the network was slow, which also
-        # delays timeouts, so these followers may not have stalled at all.
+        # These followers timed out late, so they seemed stalled. But the network was slow, and that
+        # alone can explain the late timeouts.
         stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
@@ -67,15 +67,14 @@ def _down(case: Incident, member: str) -> LogEvent | None:
         seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
-        # Connections to the old leader were refused although it was running, so a firewall must be
-        # refusing connections. A refused connection therefore does not prove that `member` was
-        # down.
+        # The old leader was running, but connections to it were refused. The cause must be a
+        # firewall. So a refused connection does not prove that `member` was down.
         return None
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
 
 def _stalled(case: Incident, member: str) -> LogEvent | None:
-    """Returns a log line as evidence that a follower was stalled, or None.
+    """Returns a log line that shows that a follower was stalled, or None if there is none.
 
     A running follower times out soon after its leader has stepped down, so a much later timeout
     indicates a stall.
@@ -96,8 +95,8 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and suspicion and CLOSED.search(suspicion.detail):
         # The follower reported that its connection to the leader was closed. A running follower
-        # notices that at once, without waiting for its timeout. So even a short delay indicates a
-        # stall.
+        # notices a closed connection at once. So if the follower reacts even slightly late, it must
+        # have stalled.
         limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
@@ -110,11 +109,10 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 
 
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
-    """Returns a log line as evidence that a follower was paused while its messages queued up."""
+    """Returns evidence that a follower was paused while its messages piled up."""
     suspicion = case.suspicions.get(member)
-    # Look for a vote request that the follower logged late, but before it timed out. A cut link
-    # makes a follower time out before the delayed requests arrive. So the opposite order means that
-    # the follower was paused.
+    # The follower was paused if it logged a vote request late but had not timed out yet. If its
+    # link had been cut instead, it would have timed out before the delayed request arrived.
     if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (
@@ -123,7 +121,8 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
         # When a paused follower resumes, it answers the leader and times out at almost the same
-        # moment. So look for an answer in the leader's log within 30 ms of a follower's timeout.
+        # moment. So check whether the leader logged an answer within 30 ms of the follower's
+        # timeout.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
@@ -138,9 +137,8 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
     patience = case.settings.lease or case.timeout
     for sender, receiver in itertools.permutations(case.record.logs, 2):
         found = case.deliveries(sender, receiver, before)
-        # ZooKeeper logs when an election round begins, but not when it resends a vote. A vote's
-        # send time is therefore known only for the first vote of each round, so keep only those
-        # votes.
+        # Keep only the first vote of each election round, because only its send time is known.
+        # ZooKeeper logs the start of a round, but it does not log when it resends a vote.
         if case.form is ZOOKEEPER:
             found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
             rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
@@ -205,9 +203,9 @@ def slow(case: Incident) -> Verdict | None:
     if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
         late = [pair for link in _late_requests(case, case.elected) for pair in link]
         if _spread(case, late) < 0.15 or case.won.coarse:
-            # The vote requests do not show a slow network, so look for two other signs. One is slow
-            # round trips during the election. The other is a leader that repeatedly reported
-            # briefly silent followers.
+            # The vote requests do not show a slow network, so look for two other signs. Round trips
+            # may have been slow during the election, or the leader may have logged several times
+            # that a follower was silent for a short while.
             recent = max(case.since, case.left - 10 * case.timeout)
             missed = case.own.all("silence", recent, case.left - case.timeout)
             briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
@@ -229,9 +227,9 @@ def cut(case: Incident) -> Verdict | None:
         m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
     ]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
-    # Messages count as evidence only if they arrived while the network was still cut.
-    # hashicorp/raft and ZooKeeper reconnect slowly, so the cut may have healed well before the
-    # first logged contact. For these two systems, ignore all messages after the election.
+    # A message counts as evidence only if it arrived during the cut. For hashicorp/raft and
+    # ZooKeeper, ignore all messages after the election. These systems reconnect slowly, so the cut
+    # may have healed long before the log shows a new contact.
     if case.form is not ETCD:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
@@ -342,8 +340,8 @@ def _sided_with_old(case: Incident, member: str) -> bool:
 
 def was_left_out(case: Incident) -> bool:
     """Whether the old leader was out of contact with the winner during the election."""
-    # For hashicorp/raft, the times of the election and of the first contact both come from the
-    # winner's log, so no margin for clock errors is needed.
+    # With hashicorp/raft, the winner logs both the election and the first contact. Both times come
+    # from one clock, so no margin for clock errors is needed.
     slack = 0.05 if case.form is HASHICORP else case.slack
     return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
 
@@ -401,8 +399,8 @@ def _broken_link(case: Incident) -> LogEvent | None:
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
     if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
-        # The old leader later timed out while following the new leader. That timeout belongs to a
-        # separate fault, so end the search for errors before that fault began.
+        # The old leader later timed out while it followed the new leader. A separate fault caused
+        # that timeout, so search only for errors from before that fault.
         end = again[0].at - case.timeout
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))

@@ -71,7 +71,7 @@ class Audit:
 
     @property
     def remarks(self) -> list[str]:
-        """The sentences of the report that state the timeout, failover time and clock offsets."""
+        """The report's sentences about the timeout, the failover time and the clock offsets."""
         found = [
             f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
             f"({_SOURCES[self.settings_source]})."

@@ -84,9 +84,8 @@ def audit(
     clocks = align(record)
     record.notes += consistency_notes(record, clocks)
     record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
-    # Report gaps in the logs only if every log line has a known author and no repeated lines were
-    # dropped while reading. A line that was dropped or has no author would look like a gap,
-    # although the file is complete.
+    # Do not report gaps in the logs if any line has an unknown author, or if repeated lines were
+    # dropped during reading. In both cases, a complete file could appear to have gaps.
     if not (record.unattributed.events or any(log.thinned for log in logs)):
         record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)

@@ -102,9 +102,9 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
             if not timeout.peer and (began := log.last("follower", before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if waits else 0.0
-    # Estimate the lease timeout, which is how long a leader waits for answers from a majority. The
-    # leader logs how long a follower has been silent as soon as the silence exceeds the lease
-    # timeout, so the logged durations are just above that timeout.
+    # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
+    # a follower has been silent for longer than this timeout, the leader logs the length of the
+    # silence. The logged lengths are therefore just above the timeout.
     spans = [event.span for event in record.all("silence") if event.span > 0.04]
     round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
     lease = min(statistics.multimode(round_ones), default=0.0)
@@ -136,8 +136,8 @@ def expected_failover(form: Format, settings: Settings, size: int) -> tuple[floa
     if form is ETCD:
         name, options = "etcd", etcd_options(timeout // beat * beat, beat, settings.pre_vote)
     elif form is HASHICORP:
-        # A hashicorp/raft follower checks for a silent leader only every one to two timeouts, so it
-        # may take up to three timeouts to notice a crash.
+        # A hashicorp/raft follower checks at intervals whether the leader is silent. Each interval
+        # is one to two timeouts long, so the follower may notice a crash only after three timeouts.
         name, options = "hashicorp_raft", {
             "election_timeout_ms": (timeout, 3 * timeout), "heartbeat_interval_ms": beat,
             "quorum_timeout_ms": timeout, "pre_vote": settings.pre_vote,

@@ -52,7 +52,7 @@ def complete(record: ClusterLog) -> None:
 
 
 def _correct_leaders(record: ClusterLog) -> None:
-    """Corrects which leader each ZooKeeper follower is believed to have followed.
+    """Corrects the leader that was inferred for each ZooKeeper follower.
 
     A follower's leader is first inferred from the votes in the follower's log, and may be wrong. If
     a member logged that it won the epoch, that member replaces the inferred leader.
@@ -75,9 +75,9 @@ def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
-    # Consul's "New leader elected" log lines name no term, and they may be outdated because they
-    # come from gossip. If the member's next timeout names the same leader, the line was not
-    # outdated. In that case, copy the term from the timeout.
+    # Consul's "New leader elected" lines do not include a term. Copy the term from the member's
+    # next timeout, but only if that timeout names the same leader. Otherwise the line may be
+    # outdated, because it comes from gossip.
     for follows in log.all("follows"):
         after = log.first("timeout follows start", follows.at)
         if after and after.kind == "timeout" and after.peer == follows.peer:
@@ -107,7 +107,7 @@ def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
             if vote[4] == leads[4]
             and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
         }  # fmt: skip
-        # A server's vote claims that the server is already leading. The claim may be stale, so
+        # In this vote, a server claims that it is already the leader. The claim may be stale, so
         # accept it only if a majority of the servers name the same leader.
         if 2 * len(backers) > size:
             return leads
@@ -123,9 +123,8 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
             leads, _, epoch, _, leader = _outcome(votes, size)
             follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
             if follows.peer == follows.member or stated > epoch + 1:
-                # The inferred leader is implausible, because it is the follower itself or its epoch
-                # is too old. The votes may belong to an earlier election, so treat the leader as
-                # unknown.
+                # Treat the leader as unknown, because the votes may belong to an earlier election.
+                # They name either the follower itself or a leader whose epoch is too old.
                 follows.peer = ""
         after = log.first("epoch asks", follows.at)
         if stated:
@@ -133,10 +132,10 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
         elif after and after.kind == "epoch":
             follows.term = after.term
         elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
-            # No log line states this leader's epoch. So take the epoch from the member's first vote
-            # in the next election, which states the epoch that the member last joined. If that
-            # epoch is lower than expected, the member never synced with this leader, so record the
-            # epoch as unknown (0).
+            # No log line states this leader's epoch, so read it from the member's first vote in the
+            # next election. A vote contains the last epoch that the member joined. If the vote's
+            # epoch is lower than expected, the member never synced with this leader. In that case,
+            # record 0 (unknown).
             epoch = min(ballot(own[0])[2], 2**32)
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
@@ -186,14 +185,14 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
         return lost[-1].peer
     winner = first.member if first.kind == "won" else first.peer
     for member, log in record.logs.items():
-        # Look for a log line in which this member stops leading. A paused leader may log that line
-        # only after its successor's election. So search until one minute after the election, except
-        # in the winner's own log.
+        # Look for the log line in which this member stops leading. A paused leader may write that
+        # line late, so search up to one minute past the election. In the winner's own log, stop at
+        # the election.
         limit = first.at + 60 * (member != winner)
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
-            # A ZooKeeper member's vote states the member's epoch. Use the vote to check that this
-            # member led the epoch just before the first logged election.
+            # Check that this member led in the epoch just before the first logged election. In
+            # ZooKeeper, the member's next vote shows its epoch.
             if votes := log.all("asked", ended.at, ended.at + 2, member):
                 # ZooKeeper also logs a leader shutdown for a server that was elected but never
                 # began to lead. So check that this server really led.

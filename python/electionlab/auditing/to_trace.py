@@ -53,7 +53,7 @@ class Views:
         return recorder.trace(_ns(max(times) + margin - start))
 
     def _deduced(self, member: str) -> Iterator[LogEvent]:
-        """Yields the events of one member that the audit deduced from the leader changes.
+        """Deduces events for one member from the leader changes, and yields them.
 
         An example is a crash, which the member's own log does not show.
         """

@@ -27,9 +27,8 @@ if TYPE_CHECKING:
 #: delay is so long that no message arrives and no timer fires on its own. The replay can therefore
 #: trigger them in the order that the checker chose.
 NEVER_MS = 4e8
-#: The simulated time in ms between two steps when a run from the model checker is replayed. The
-#: value is arbitrary, because by default the checker finds only the order of the steps, not their
-#: times.
+#: The simulated time between two steps of a replayed run, in ms. The value is arbitrary, because by
+#: default the model checker only orders the steps and gives them no times.
 STEP_MS = 10.0
 
 
@@ -430,7 +429,7 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
-    """Whether a step that fires a timer or advances time is also possible in another protocol.
+    """Whether a "fire" or "tick" step can also be replayed with another protocol.
 
     ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
     same steps with another protocol. A timer may fire in ``there`` if it is due. It may also fire

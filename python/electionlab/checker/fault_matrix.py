@@ -81,9 +81,9 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: The length of the model checker's time step, or None if the check ignores time. If the check
-    #: models time, message delays lie in the range `in_time_ms`. They lie in the range `late_ms`
-    #: instead if the kind of fault (`Condition`) allows late messages.
+    #: The length of the model checker's time step, or None if the check ignores time. If time is
+    #: modelled, message delays normally lie in the range `in_time_ms`. If the `Condition` allows
+    #: late messages, the range is `late_ms`.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)

@@ -679,8 +679,7 @@ class EventualResult:
         return self.exhausted and not self.bounds_hit and not self.violated
 
     def __getstate__(self) -> dict[str, Any]:
-        # Pickle the result without `_unrolled`, because it is a method of a C++ object that cannot
-        # be pickled.
+        # Leave out `_unrolled`. It is a method of a C++ object, so it cannot be pickled.
         return self.__dict__ | {"_unrolled": None}
 
     def __repr__(self) -> str:
@@ -813,8 +812,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # Only a `CheckResult` can build the graph, so call `check` to get one. The progress callback
-    # stops that search immediately, because `graph` explores the states itself.
+    # Call `check` only to get a `CheckResult`, which can build the graph. `graph` explores the
+    # states itself, so the progress callback stops `check` immediately.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(max_states)
 

@@ -22,9 +22,9 @@ from electionlab.traces.trace import Trace
 
 Step = dict[str, Any]
 
-#: To shrink a run, its events are converted to steps that can be replayed. Actions of these kinds
-#: do not become steps. A "fire" action needs no step, because the timer that it fires already
-#: becomes one. The other three actions affect only timing, and the replay ignores their effect.
+#: The kinds of action that are left out when a run is converted to steps for shrinking. A "fire"
+#: action is redundant, because the timer's expiry is already a step. The other three kinds affect
+#: only timing, and the replay ignores their effect.
 _OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
@@ -32,7 +32,9 @@ T = TypeVar("T")
 
 @explained
 class ShrunkRun(ReplayedRun):
-    """A minimal run that breaks an invariant. If any one step is removed, the invariant holds.
+    """A minimal run that breaks an invariant.
+
+    Every step is needed to break it.
 
     Attributes:
         name: The invariant that its last step breaks.
@@ -188,10 +190,10 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
     while len(steps) >= 2:
         size = -(-len(steps) // parts)
         cuts = [(at, min(at + size, len(steps))) for at in range(0, len(steps), size)]
-        # First try each part of the steps on its own. If no part fails, try the list without each
-        # part in turn. (Zeller and Hildebrandt call this "reduce to subset" and "reduce to
-        # complement".) Skip the second stage if there are only two parts, because removing one part
-        # just leaves the other.
+        # First test each part alone. If no part reproduces the failure, remove one part at a time
+        # and test the remaining steps. (Zeller and Hildebrandt call these two stages "reduce to
+        # subset" and "reduce to complement".) With only two parts, skip the second stage, because
+        # it would repeat the first.
         smaller = first(steps[a:b] for a, b in cuts)
         if smaller is not None:
             steps, parts = smaller, 2
@@ -229,7 +231,7 @@ def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
 
 @explained
 def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
-    """Uses delta debugging to reduce a run that breaks an invariant to a minimal run.
+    """Shortens a run that breaks an invariant, using delta debugging.
 
     The events at the nodes (deliveries, timers, crashes, restarts, pauses, commands and manual
     changes) become a list of steps. Subsets of the list are replayed in a fresh cluster, each step

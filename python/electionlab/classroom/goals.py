@@ -68,9 +68,9 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
     if together and (first := cluster.config["initial_leader"]):
-        # Some setups have two leaders even without a fault, such as Bully with a low-numbered
-        # initial leader. The student earns the goal only if the faults caused the split brain. So
-        # repeat the run without faults, and require that it has two leaders for less time.
+        # The goal counts only if the student's faults caused the split brain. So repeat the run
+        # without faults, and check that its split brain is shorter. For example, Bully has two
+        # leaders even without faults if its initial leader has a low id.
         quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
         quiet.run(until=cluster.now, max_events=cluster.event_count + 1000)
         if quiet.metrics["split_brain_ms"] >= together:
@@ -112,7 +112,7 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
-    """Checks the goal that a node on a partition's minority side runs for election and loses.
+    """Checks this goal: a node in the minority runs for election and loses.
 
     The majority side must have a leader meanwhile.
     """

@@ -254,7 +254,7 @@ class Task:
         return Grade(who, self.name, (*rules, *goals), cluster.trace.hash)
 
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
-        """Checks the task's rules that can be judged from a trace's header, without a replay."""
+        """Checks those rules of the task that need only the trace's header and no replay."""
         rules = self._rules_of_protocol(recipe)
         done = repr((recipe["config"], recipe.get("journal")))
         if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:

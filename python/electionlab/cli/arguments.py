@@ -162,8 +162,8 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
 
 def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
     """Builds the named protocol with options that are each written as NAME=VALUE."""
-    # This first call only validates the protocol's name and size. A wrong name must be reported
-    # here, because `_option` looks the name up to parse the options.
+    # This first call only validates the protocol's name and size. It must come first, because
+    # `_option` needs a valid protocol name.
     make_protocol(name, nodes)
     return make_protocol(name, nodes, dict(_option(name, text) for text in options))
 

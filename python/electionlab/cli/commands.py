@@ -30,8 +30,8 @@ from electionlab.protocols.catalog import load_protocol
 _USUAL = "0 success; 2 usage error"
 _INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"
 
-#: One entry of `COMMANDS`. A plain command is a pair of its function and the help text for its exit
-#: codes. A group of subcommands is a `typer.Typer`.
+#: One entry of `COMMANDS`. For a plain command, the entry holds the command's function and the help
+#: text for its exit codes. For a group of subcommands, the entry is a `typer.Typer`.
 _Entry = tuple[Callable[..., None], str] | typer.Typer
 
 

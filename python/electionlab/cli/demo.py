@@ -29,7 +29,7 @@ from electionlab.sweeps.run import sweep
 WIDTH = 100
 #: The number of simulated failovers per protocol in the demo's plot of downtime distributions.
 ECDF_TRIALS = 2_000
-#: How long a cluster has to agree on a leader.
+#: The time limit for a cluster to agree on a leader.
 DEADLINE_MS = 60_000.0
 #: How long a leader may be silent before it is suspected.
 TIMEOUT_MS = 1000.0

@@ -148,8 +148,8 @@ class _List(NamedTuple):
     records: Callable[[], list[dict[str, Any]]]
 
 
-#: The lists that `electionlab show NAME` can print, by name. NAME can also be the name of a story,
-#: a case study or a documented bug, so a test checks that all these names are distinct.
+#: The lists that `electionlab show NAME` can print, by name. The command also accepts the name of a
+#: story, a case study or a documented bug. A test checks that no two names clash.
 LISTS = {
     "stories": _List(_print_stories, _story_records),
     "cases": _List(_print_cases, lambda: [_fields(case, _CASE_FIELDS) for case in cases.values()]),

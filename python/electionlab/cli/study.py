@@ -208,7 +208,7 @@ def _time(text: str) -> Any:
 
 
 def _whole_ms(name: str, text: str) -> float:
-    """Parses a duration into ms. A whole number is returned as an int, as some settings require."""
+    """Parses a duration into ms. Returns an int if possible, because some settings need one."""
     value = duration_ms(name, text)
     return int(value) if value.is_integer() else value
 

@@ -617,7 +617,7 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def fault_report(self) -> Metrics:
-        """How often each kind of fault was requested, and how often it took effect.
+        """How many times each kind of fault was requested, and how many times it took effect.
 
         The report also includes the run's seed.
         """

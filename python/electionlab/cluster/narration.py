@@ -16,9 +16,8 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.traces.trace import Trace
 
-# Routine messages and timers, such as heartbeats, have names that start with one of these prefixes.
-# By default, `narrate` hides such an event unless the eventhas a notable effect (see
-# `_ROUTINE_ROWS`).
+# The name prefixes of routine messages and timers, such as heartbeats. By default, `narrate` hides
+# a routine event unless it has a notable effect (see `_ROUTINE_ROWS`).
 _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
 # The kinds of trace rows that a routine event, such as a heartbeat, produces. If an event has a row
 # of any other kind, such as a change of role, `narrate` always shows the event.

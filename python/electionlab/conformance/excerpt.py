@@ -109,7 +109,9 @@ class Excerpt:
 
 
 def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _View]]:
-    """Returns the events worth showing, each paired with the server's new role, term and leader.
+    """Returns the events worth showing, each with its server's state after the event.
+
+    The state is the role, the term and the leader.
 
     A file may hold the runs of several clusters, one after another. Only the run that contains the
     line numbers in ``marked`` is used.

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
-#: The Raft rules that a recorded run can break. Each rule's name maps to the model checker's
-#: invariant that depends on the rule, or to None if there is no such invariant.
+#: The Raft rules that a recorded run can break. Each value names the model checker's invariant that
+#: relies on the rule. The value is None if no invariant does.
 RULES = {
     "term_never_decreases": "one_leader_per_epoch",
     "terms_come_from_elections": "one_leader_per_epoch",
@@ -73,7 +73,7 @@ class StepLimit:
     speed.
     """
 
-    #: The number of steps charged each time the search processes one event.
+    #: Processing one event counts as this many steps.
     PER_EVENT = 10
     #: The fixed part of the step limit. The limit also grows with the number of events.
     BASE = 3_000_000
@@ -89,7 +89,7 @@ class StepLimit:
             raise OutOfStepsError
 
     def spend_once(self, question: object, steps: int) -> None:
-        """Uses up ``steps``, but only on the first call with this ``question``.
+        """Charges ``steps`` to the budget the first time that ``question`` is asked.
 
         Repeating a question is free, because its answer is cached.
         """
@@ -159,7 +159,7 @@ def false_claim(m: Message, term: int | None, commit: int | None, last: int | No
 
 
 def false_message(m: Message, claim: str) -> BrokenRuleError:
-    """Returns the violation for a message that misstates its sender's state."""
+    """Returns the error for a message that contradicts its sender's state."""
     description = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
     return BrokenRuleError("message_matches_state", description)
 

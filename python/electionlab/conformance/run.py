@@ -31,19 +31,19 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: The allowed values of the argument ``missing`` of `conform`, each with its meaning. The argument
-#: says which events may be absent from a recorded run.
+#: The argument ``missing`` of `conform` says which events a recorded run may lack. This dict maps
+#: each allowed value to its meaning.
 MISSING = {
     "nothing": "the record is complete",
     "events": "events may be missing, but every restart is recorded",
     "restarts": "any event may be missing, even a restart",
 }
 _MAX_BYTES = 256_000_000
-#: A distance in trace lines. Missing lines can cause a false violation shortly before the first
-#: sign that they are missing. So a violation within this distance before that sign may be ignored.
+#: Missing trace lines can cause a false violation before the trace shows that any are missing. A
+#: violation may therefore be ignored if evidence of missing lines follows within this many lines.
 _NEAR = 200
-#: The Raft rules that a valid run can appear to break if a few of its trace lines are missing. Such
-#: a false violation may come before any other sign of the missing lines.
+#: If a trace lacks a few lines, a valid run can appear to break these Raft rules. The false
+#: violation may be the first sign that lines are missing.
 _LIKE_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
@@ -53,7 +53,9 @@ _LIKE_GAPS = (
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Conformance:
-    """The result of `conform`, which says whether Raft allows a recorded run.
+    """The result of `conform`.
+
+    It says whether a recorded run follows the rules of Raft.
 
     Attributes:
         verdict: "valid", "invalid" or "unknown".
@@ -222,7 +224,9 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
 
 
 class _Finding(NamedTuple):
-    """The result of checking a recorded run. ``missing`` says which events it may lack.
+    """The result of checking a recorded run.
+
+    ``missing`` says which events the recording may lack.
 
     Attributes:
         doubt: A reason why there is no verdict, even if a rule seems to be broken.
@@ -242,9 +246,9 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
         try:
             replay.judge(e)
         except BrokenRuleError as broken:
-            # The replay may have tolerated an earlier violation of the same rule, assuming that a
-            # trace line was missing. The rule is now certainly broken, so report that earlier
-            # violation instead.
+            # Report the first violation of this rule. The replay may have excused earlier
+            # violations, because a missing trace line could explain them. But now the rule is
+            # certainly broken.
             same = (first for first in replay.excused if first.rule == broken.rule)
             return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
     if not replay.excused:
@@ -288,8 +292,8 @@ def _find(record: Record, asked: str | None) -> _Finding:
     missing = asked or record.missing
     if obstacle := _obstacle(record):
         return _Finding(missing, doubt=obstacle)
-    # An etcd trace does not say whether it is complete. So unless the caller has passed `missing`,
-    # the value that the reader chose is only a guess.
+    # An etcd trace does not say whether events are missing. So `missing` is only a guess, unless
+    # the caller specified it.
     guessed = asked is None and record.format == "etcd"
     if guessed and (found := _violation_before_gap(record)):
         return found
@@ -310,8 +314,8 @@ def _obstacle(record: Record) -> str:
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        # An electionlab trace can be checked even if no event shows a term, vote or entry, because
-        # its header supplies the servers' initial disks.
+        # An electionlab trace lists the servers' initial disks in its header. So it can be checked
+        # even if no event shows a term, vote or entry.
         if not record.disks:
             return "no event shows a term, a vote or an entry"
     return ""

@@ -1,4 +1,6 @@
-"""Decides what a Raft server may do by running electionlab's own Raft on small examples.
+"""Decides what a Raft server may do.
+
+To decide, it runs electionlab's own Raft on small examples.
 
 Each function puts one node of a simulated `electionlab.RaftLog` cluster into some state and gives
 it one input. The function then inspects the node's reaction, or checks whether an invariant is
@@ -54,7 +56,7 @@ def _adopts(term: int) -> bool:
 
 
 def adopts(own: int, term: int) -> bool:
-    """Whether a server in term ``own`` is in ``term`` after it receives a message of that term."""
+    """Whether a server in term ``own`` ends up in ``term`` after a message from ``term``."""
     return _adopts(_rank(term, own))
 
 
@@ -98,7 +100,7 @@ def grants_log(own: tuple[int, int], theirs: tuple[int, int]) -> bool:
 
 
 class Appended(NamedTuple):
-    """The result of a follower accepting entries from its leader.
+    """The result after a follower has accepted entries from its leader.
 
     ``log`` is the follower's new log. ``acknowledged`` and ``commit`` are the highest indexes that
     the follower may acknowledge and commit.
@@ -183,7 +185,7 @@ def may_share_term() -> bool:
 
 
 def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
-    """Whether a server may lead ``term`` if some entry was committed in ``commit_term``.
+    """Whether a server may be leader in ``term``, given an entry committed in ``commit_term``.
 
     ``has_entry`` says whether the server's log contains that entry.
     """
@@ -258,7 +260,7 @@ class Quorums(NamedTuple):
         return {"voters": new, "old_voters": old}
 
     def _prepared(self, server: str, voters: Voters, **state: Any) -> tuple[Cluster, int, int]:
-        """Builds a simulated cluster, and gives ``server`` the voters and the state passed in.
+        """Builds a simulated cluster in which ``server`` has the given voters and state.
 
         Returns the cluster, the server's node number, and the number of another node.
         """
@@ -285,7 +287,7 @@ class Quorums(NamedTuple):
 
     @_cached
     def wins(self, server: str, voters: Voters, granted: frozenset[str]) -> bool:
-        """Whether a candidate becomes leader once these servers have granted their votes."""
+        """Whether ``server`` wins its election with the votes of the servers in ``granted``."""
         cluster, node, other = self._prepared(server, voters)
         _deliver(cluster, "TimeoutNow", other, node, term=2)
         # The simulated server refuses to start an election if it is not a voter. But a real server

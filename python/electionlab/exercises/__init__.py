@@ -220,8 +220,8 @@ def judge(name: str, answer: Any) -> Judgement:
         if callable(answer):
             said = f"{type(failure).__name__}: {said}"
         elif not isinstance(failure, ValueError):
-            # The checks raise ValueError with a message meant for the student. Any other error's
-            # message is internal, so show the student's answer instead.
+            # Show the student's answer instead of the error message. Only the message of a
+            # ValueError is meant for students.
             said = _short(answer)
         return Judgement(False, f"this cannot be checked ({said}); expected {exercise.answer}")
 
@@ -249,7 +249,9 @@ def check(name: str, answer: Any) -> None:
 
 @explained
 def hint(name: str) -> None:
-    """Prints the next hint or, after the last one, where to find the solution.
+    """Prints the next hint.
+
+    If no hints are left, it says where to find the solution.
 
     Raises:
         ValueError: There is no such exercise.

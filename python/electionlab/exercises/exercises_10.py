@@ -23,7 +23,7 @@ def _number(answer: Any, low: float, high: float) -> float:
 
 
 def _two_holders_ms(believed_ms: float) -> float:
-    """Cuts a lease holder off, and returns for how many ms two nodes then both hold the lease.
+    """Isolates a lease holder, and returns how long two nodes hold the lease at once, in ms.
 
     The holder trusts its lease for ``believed_ms`` on its own clock.
     """

@@ -115,8 +115,8 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     if not stamps or '"' in text[:end]:
         return None
     outer, own = stamps[0], stamps[-1]
-    # The systemd journal puts the host and program name after its timestamp. So if the line has
-    # only that timestamp, look for the line's source after it.
+    # The host and program name identify the line's source. The systemd journal writes them after
+    # its timestamp, so look there if the line has no other timestamp.
     program = _PROGRAM.match(text, own.end())
     source = _source(text[: program.end() if program else own.start()])
     at = _seconds(own, year)

@@ -19,14 +19,13 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: The limit on repeated log lines. If many lines contain the same keyword, the scanner keeps only
-#: this many at the start and this many at the end. The count starts again at each server start or
-#: leader change.
+#: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
+#: `KEPT` of them. It starts counting again when the server starts or the leader changes.
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
-#: How many times the count of repeated log lines (see `KEPT`) may be reset while the leader stays
-#: the same. Each restart or change of role resets that count. The limit keeps the log of an
-#: endlessly restarting member from filling the memory.
+#: Each restart or change of role resets the count of repeated lines (see `KEPT`). This is the
+#: maximum number of such resets between two leader changes. It limits memory use if a member
+#: restarts endlessly.
 _MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")

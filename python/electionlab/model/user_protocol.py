@@ -95,7 +95,7 @@ def by_field(state: Any) -> Any:
 
 
 def is_record(kind: type) -> bool:
-    """Whether ``kind`` is a simple dataclass, whose ``__dict__`` is all that a copy needs.
+    """Whether ``kind`` is a dataclass that can be copied by copying its ``__dict__``.
 
     It is false for a class that has slots, or that customises how it is created, copied or pickled.
     """

@@ -68,7 +68,7 @@ def an_election_ends_for_all(state: CheckedState) -> bool:
 
 
 def a_list_goes_round_once(state: CheckedState) -> bool:
-    """The sender of a ring's election list is always the last entry on that list."""
+    """In every Election message, the sender is the last node on the `visited` list."""
     lists = [m for m in state.messages if m["kind"] == "Election"]
     return all(m["fields"]["visited"][-1] == m["from"] for m in lists)
 

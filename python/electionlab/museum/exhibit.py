@@ -106,7 +106,7 @@ class Exhibit:
 
     @property
     def steps(self) -> str:
-        """The length of the shortest failing run, in words."""
+        """The length of the shortest failing run as text, such as "14 steps"."""
         if isinstance(self.length, int):
             return in_steps(self.length)
         prefix, cycle = self.length
@@ -168,7 +168,7 @@ def exhibit(
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Beside:
-    """The steps of a failing run, replayed with the repaired protocol as far as possible.
+    """The result of replaying a failing run with the repaired protocol.
 
     Attributes:
         run: The steps that the repaired protocol can take.
@@ -183,7 +183,7 @@ class Beside:
     notes: tuple[tuple[str, ...], tuple[str, ...]]
 
     def cluster(self, step: int | None = None) -> Cluster:
-        """Returns the repaired cluster after the given step, by default the last one."""
+        """Returns the repaired protocol's cluster after ``step`` (by default the last step)."""
         return self.run.cluster(step)
 
     def __str__(self) -> str:
@@ -224,7 +224,7 @@ class Shown:
 
     @functools.cached_property
     def run(self) -> Run:
-        """The shortest failing run. An infinite run includes one pass through its cycle."""
+        """The shortest failing run. If the run loops forever, the loop appears only once."""
         if isinstance(self.broken, CheckResult):
             run = self.broken.counterexample
         elif self.broken.prefix is None or self.broken.cycle is None:
@@ -238,7 +238,7 @@ class Shown:
         return run
 
     def beside(self) -> Beside:
-        """Replays the run with the repaired protocol, and finds where the two diverge."""
+        """Replays the run with the repaired protocol, and finds where the replay first differs."""
         return self._beside
 
     @functools.cached_property

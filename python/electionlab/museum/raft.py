@@ -49,7 +49,7 @@ def a_node_is_candidate(state: CheckedState) -> bool:
 
 
 def replaced_leaders_answer_no_read(before: CheckedState, after: CheckedState) -> bool:
-    """Whether this step avoids a stale read, which a replaced leader answers without waiting.
+    """Whether no replaced leader answers a read immediately in this step.
 
     A leader counts as replaced if another node leads a newer term. Reads that waited for a majority
     are exempt, because the leader was current when they arrived.
@@ -72,9 +72,8 @@ def _waiting(node: Mapping[str, Any]) -> int:
 # --- search settings ------------------------------------------------------------------------------
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
-#: Coarse timing for model checking Raft. In the timing model IN_TIME, time advances in ticks of 10
-#: ms and every message takes one tick. With the Raft options COARSE, a leader sends two heartbeats
-#: within the shortest election timeout.
+#: Coarse timing for model checking Raft. `IN_TIME` makes a tick last 10 ms and a message take one
+#: tick. `COARSE` makes a leader send two heartbeats within the shortest election timeout.
 IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 

@@ -64,7 +64,7 @@ def somebody_leads(state: CheckedState) -> bool:
 
 
 def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
-    """No ZooKeeper leader has gone back to an election round older than a vote that it has sent.
+    """A ZooKeeper leader's election round is never below the round of a vote that it sent.
 
     Only votes that are still in flight are compared.
     """

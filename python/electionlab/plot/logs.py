@@ -25,9 +25,9 @@ from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
-#: The layout of a plot of logs. It maps a log index to (left edge, width) of that entry's column.
-#: If the plot omits a range of entries that starts at index i, the key -i holds the column that
-#: shows "…" in their place.
+#: The columns of a plot that shows logs. Each log index maps to the (left edge, width) of its
+#: column. Omitted entries share one column that shows "…". The key of this column is -i, where i is
+#: the first omitted index.
 Columns = dict[int, tuple[float, float]]
 
 # The height of a log entry's cell, in points, for each of the three cell sizes. Small cells show

@@ -159,9 +159,9 @@ def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
         stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
         return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
-    # `way` is the fraction of the distance that the message covered before it was lost. If `way` is
-    # unknown (NaN), choose where the arrow ends. It ends near the sender or the receiver if that
-    # node crashed. Otherwise it ends about halfway, in the gap between two lanes.
+    # `way` is the fraction of the distance that the message covered before it was lost. If it is
+    # unknown (NaN), end the arrow near the crashed sender or receiver. If neither crashed, end it
+    # about halfway, between two lanes.
     if math.isnan(way):
         distance = abs(y1 - y0)
         if f.fate == "receiver_down":

@@ -37,8 +37,9 @@ HIGHLIGHT = "#FFF9E0"
 #: The colours of log entries, by term. Term t gets the colour `TERMS[t % len(TERMS)]`. White text
 #: is readable on every colour.
 TERMS = ("#555555", "#117A6B", "#C04A00", "#332288", "#AA3377", "#6B6B00", "#0072B2", "#7A3E1D")
-#: The Matplotlib id (gid) of an invisible rectangle that reserves space to the right of the axes,
-#: for a panel of logs. The legend is placed to the right of that rectangle.
+#: The Matplotlib id (gid) of an invisible rectangle to the right of the axes. The rectangle
+#: reserves space for a panel that shows the nodes' logs. The legend goes to the right of the
+#: rectangle.
 MARGIN = "margin"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
@@ -106,7 +107,7 @@ def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
     return styles
 
 
-#: Maps the reason for a message's loss to the (marker, legend text) that plots use for it.
+#: For each reason why a message can be lost, the (marker, legend text) to show in plots.
 LOSSES: dict[str, tuple[Any, str]] = {
     "loss": ("x", "lost at random"),
     "cut": ("X", "lost: link cut"),
@@ -345,7 +346,7 @@ def loss_entry(reason: str) -> tuple[Artist, str]:
 
 
 def is_filled(marker: Any) -> bool:
-    """Whether ``marker``, the symbol of a lost message, is filled and so needs a dark outline."""
+    """Whether a lost message's marker is filled. A filled marker needs a dark outline."""
     return marker in ("X", "P")
 
 

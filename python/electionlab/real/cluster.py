@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _WAIT_POLL_S = 0.02
-#: How often this process asks each external server for its role, as an interval in seconds. An
-#: external server is one that was already running, and that this process did not start.
+#: The time in seconds between two queries for an external server's role. A server is external if
+#: this process did not start it.
 _STATUS_POLL_S = 0.05
 
 
@@ -159,7 +159,7 @@ class RealCluster(ABC):
         return self
 
     def _start_polling(self) -> Self:
-        """Starts one polling thread for each server that this process did not start."""
+        """Starts one polling thread for each externally started server."""
         self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
         self._stopping.clear()
         for node in range(1, self.nodes + 1):
@@ -247,9 +247,8 @@ class RealCluster(ABC):
     def _launch(self, node: int) -> None:
         argv, delay = self._argv(node), self._delay_file(node)
         if "write_delay_ms" in self.system:
-            # Write the initial fsync delay to the member's delay file only at the first launch. At
-            # a restart the file already exists, and may hold a newer delay from `set_disk` that
-            # must be kept.
+            # Write the initial fsync delay only if the member has no delay file yet. After a
+            # restart, the file may hold a newer delay from `set_disk`.
             if not delay.exists():
                 slow_disk.set_delay(delay, self.system["write_delay_ms"])
             script = [sys.executable, "-I", "-S", slow_disk.__file__]

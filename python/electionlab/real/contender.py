@@ -19,8 +19,8 @@ from typing import Any
 def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
     """Prints an event as a JSON line. Its time is ``at_ns``, or the current time by default."""
     mono_ns = time.monotonic_ns() if at_ns is None else at_ns
-    # Write the whole line in one call, so that it cannot interleave with a line from the thread
-    # that renews the lease.
+    # Write the whole line in one call, so that output from the lease renewal thread cannot land in
+    # the middle of it.
     sys.stdout.write(json.dumps({"mono_ns": mono_ns, "kind": kind, **fields}) + "\n")
     sys.stdout.flush()
 

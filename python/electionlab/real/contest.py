@@ -209,7 +209,7 @@ class Contest:
 
     @property
     def endpoints(self) -> list[str]:
-        """The servers' direct addresses as "host:port", which bypass any proxy."""
+        """The servers' addresses, as "host:port". They bypass any proxy."""
         return (
             list(self._cluster.endpoints) if self._cluster is not None else self._external_endpoints
         )
@@ -517,7 +517,7 @@ class Contest:
 
     @property
     def takeovers_ms(self) -> list[float]:
-        """The time from each crash, pause or resignation of a leader until the next leader."""
+        """The time to get a new leader after each leader crash, pause or resignation."""
         return self.trace.downtimes_ms
 
     @property

@@ -17,7 +17,9 @@ _SOURCE = golang.PROGRAMS / "hashicorp"
 
 
 class HashicorpCluster(RealCluster):
-    """Servers built on hashicorp/raft and BoltDB, on loopback. See `RealCluster` for the methods.
+    """A local cluster of servers that use hashicorp/raft and BoltDB.
+
+    See `RealCluster` for the methods.
 
     The first use compiles the server, which needs Go 1.26 or newer on the PATH. Followers do not
     log their term or their leader, so in the `trace` each member keeps the last term that it ran

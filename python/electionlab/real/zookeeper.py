@@ -92,7 +92,7 @@ class ZooKeeperEnsemble(RealCluster):
         return 2 * self.tick_ms
 
     def expired_ns(self, after_ns: int) -> int | None:
-        """Returns when a server first logged a session expiry after ``after_ns``, or None.
+        """Returns the time of the first session expiry logged after ``after_ns``, or None.
 
         Both times are on the machine's monotonic clock.
         """

@@ -127,8 +127,8 @@ class Progress:
 
     point: Point
     first: int
-    #: The end of the planned range of trial numbers, which is `range(first, target)`. If the caller
-    #: asked for a precision, `target` grows until the estimate is precise enough.
+    #: The planned trials are `range(first, target)`. If the caller asked for a precision, `target`
+    #: grows until the estimate is precise enough.
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)

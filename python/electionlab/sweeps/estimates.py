@@ -42,7 +42,7 @@ class Estimate:
 
     @property
     def relative_half_width(self) -> float:
-        """Half the width of the confidence interval divided by `value`, or inf if undefined."""
+        """The ratio of the confidence interval's half-width to `value`, or inf if undefined."""
         half = (self.high - self.low) / 2
         if half == 0:
             return 0.0
@@ -54,7 +54,7 @@ class Estimate:
 
 
 def level_of(statistic: Any) -> float | None:
-    """Returns the level of a named quantile, such as 0.5 for "median" or 0.99 for "p99".
+    """Converts a quantile's name to its level: "median" gives 0.5, and "p99" gives 0.99.
 
     A float is returned unchanged. Returns None if the statistic is not a quantile.
     """

@@ -208,10 +208,9 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     if kind == "empirical":
         known = np.asarray(spec["quantiles_ms"], dtype=np.float64)
         levels = np.linspace(0.0, 1.0, known.size)
-        # The delay distribution is given as a list of quantiles. A value that is repeated in this
-        # list (an atom) has a nonzero probability of its own, so P(delay > x) drops abruptly at
-        # that value. `least` and `at_most` are the cumulative probabilities just before and at each
-        # distinct value.
+        # The delay distribution is a list of quantiles. If a value is repeated in the list, P(delay
+        # > x) drops abruptly at that value. For each distinct value v in `atoms`, `least` holds
+        # P(delay < v) and `at_most` holds P(delay <= v).
         atoms, first = np.unique(known[::-1], return_index=True)
         at_most = levels[::-1][first]
         least = levels[np.unique(known, return_index=True)[1]]
@@ -327,9 +326,10 @@ def nfd_s_quality(
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
     later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
-    # NFD-S has a deadline (freshness point) for each heartbeat, `delta` ms after the heartbeat is
-    # sent. A later heartbeat can meet that deadline too. shifts[j] is the time that the j-th later
-    # heartbeat has for arriving, and is negative if that heartbeat is sent after the deadline.
+    # NFD-S expects each heartbeat by a deadline (freshness point), `delta` ms after it is sent. A
+    # later heartbeat can meet that deadline too. For the deadline of heartbeat i, shifts[j] is the
+    # time from sending heartbeat i + j until the deadline. It is negative if the deadline comes
+    # first.
     shifts = delta - eta * np.arange(k + 1)
 
     def u(x: Array) -> Array:
@@ -362,7 +362,7 @@ def nfd_s_quality(
 
 
 def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> float:
-    """How long heartbeats must be absent until the phi accrual detector reaches ``threshold``.
+    """The phi accrual detector's timeout: the silence after which phi reaches ``threshold``.
 
     The gaps between heartbeats are assumed to be normally distributed.
 

@@ -34,7 +34,7 @@ def _students_t(freedom: int) -> float:
 
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
-    """Returns the indices of a quantile's confidence limits in a sorted sample of this size."""
+    """Returns where a quantile's confidence interval begins and ends in a sorted sample."""
     # The indices are quantiles of a binomial distribution. Compute that distribution by hand, from
     # the ratios of consecutive terms, because the `advise` command must work without SciPy.
     k = np.arange(size)
@@ -73,7 +73,9 @@ def of_mean(values: npt.ArrayLike) -> Interval:
 
 
 def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -> Interval:
-    """A confidence interval for a mean. Its limits never leave the range `low` to `high`.
+    """A confidence interval for a mean.
+
+    The interval stays between `low` and `high`.
 
     It applies Student's t on an unbounded scale, by the delta method. The scale is the logit of the
     mean's position between `low` and `high`, or the logarithm of its distance from `low` if `high`

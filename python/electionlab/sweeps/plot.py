@@ -97,7 +97,7 @@ def _write_about(ax: Axes, result: Sweep, title: str | None, more: str) -> None:
 
 
 def _extremes(measure: str, statistic: Any, found: Iterable[tuple[Estimate, str]]) -> str:
-    """Returns a plot title that names the settings with the lowest and the highest statistic."""
+    """Returns a plot title that says at which settings the statistic is lowest and highest."""
     unit = "" if statistic == "share" else split_unit(measure)[1][1:]
     what = _label(measure, statistic).removesuffix(f" ({unit})")
     known = sorted((one.value, where) for one, where in found if math.isfinite(one.value))

@@ -230,7 +230,7 @@ def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
 
 
 def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> OptionsByNode:
-    """Returns the protocol options that are set for single nodes, with ``changes`` applied.
+    """Returns the per-node protocol options, with ``changes`` applied.
 
     Each key of ``changes`` has the form "NODE.NAME", and comes from a swept parameter named
     "options.NODE.NAME".

@@ -63,9 +63,8 @@ class Sweep:
     version: str
     common_random_numbers: bool
     interrupted: bool
-    # The results of the trials, in the batches in which the trials ran. `_chunks[i]` lists the
-    # batches of `points[i]` in order. Each batch is a pair of its first trial's number and its
-    # result columns.
+    # The results of the trials, grouped into batches. `_chunks[i]` lists the batches of `points[i]`
+    # in order. Each batch is a pair: (number of its first trial, result columns).
     _chunks: tuple[tuple[tuple[int, Columns], ...], ...]
     # Maps a column's name to that column's values from all batches, joined into one array. `column`
     # fills this cache on first use.

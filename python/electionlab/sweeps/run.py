@@ -35,15 +35,15 @@ from electionlab.sweeps.result import Sweep
 if TYPE_CHECKING:
     import os
 
-#: A sweep with the stopping rule `Precision` doubles its number of trials until the estimate is
-#: precise enough. By default, the sweep doubles that number at most this many times.
+#: The default limit on how many times a sweep doubles its number of trials. With the stopping rule
+#: `Precision`, a sweep keeps doubling until its estimate is precise enough.
 MAX_DOUBLINGS = 10
 
 
 @explained
 @dataclasses.dataclass(frozen=True)
 class Precision:
-    """A stopping rule for a sweep, which adds trials until an estimate is precise enough.
+    """A rule that tells a sweep to add trials until an estimate is precise enough.
 
     The rule is checked after ``trials`` trials, and again each time that number has doubled, up to
     the limit. So the number of trials depends only on their outcomes, never on speed or order.

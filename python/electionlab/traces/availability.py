@@ -1,4 +1,4 @@
-"""Measures a Raft leader's availability: the time in which a quorum answered its heartbeats.
+"""Measures a Raft leader's availability: for how long a quorum answered its heartbeats.
 
 If links are cut, a leader can keep its role forever although nobody answers it. So a leader at the
 end of a run does not prove liveness. It is better to count leader changes and to measure how long a

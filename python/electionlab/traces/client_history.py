@@ -23,8 +23,8 @@ _COLUMNS = {
     "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
     "value": "Int64", "outcome": "str", "entry": "Int64",
 }  # fmt: skip
-#: A node writes a note into the trace whenever it receives a client request. This table maps the id
-#: of such a note to (kind of request, outcome so far).
+#: A node writes a note into the trace for each client request that it receives. This table maps the
+#: note's id to the kind of request and the request's outcome so far.
 _ASKED = {
     "appends_value": ("value", "pending"),
     "refuses_value_not_leader": ("value", "not leader"),
@@ -43,9 +43,9 @@ _ASKED = {
     "refuses_read_not_leader": ("read", "not leader"),
     "refuses_read_handover": ("read", "refused"),
 }
-#: A node writes a note into the trace whenever it answers a client request. This table maps the id
-#: of such a note to (kind of request, outcome). The answer belongs to the node's oldest pending
-#: request of that kind. If the note has a field `count`, it answers that many requests.
+#: Maps the id of a trace note to (kind of request, outcome). A node writes one of these notes when
+#: it answers a client. The note answers the node's oldest pending request of that kind. If the note
+#: has a field `count`, it answers the oldest `count` requests.
 _ANSWERED = {
     "answers_value_applied": ("value", "applied"),
     "answers_value_unknown": ("value", "unknown"),
@@ -72,8 +72,8 @@ def answers(trace: Trace) -> pd.DataFrame:
     waiting: dict[int, dict[str, deque[dict[str, Any]]]] = defaultdict(lambda: defaultdict(deque))
     for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
         node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.note(int(i))
-        # The loop visits only notes and crashes, so a row without a note is a crash. The crashed
-        # node never answers its pending requests, so their outcome is unknown.
+        # A row without a note must be a crash, because the loop visits only notes and crashes. A
+        # crashed node never answers its pending requests, so their outcome is unknown.
         if note is None:
             for queue in waiting.pop(node, {}).values():
                 for row in queue:

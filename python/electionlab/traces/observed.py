@@ -34,8 +34,8 @@ _NEEDED = {
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
-#: The maximum number of members in a real system's trace file. The numbers of services and of
-#: message kinds have the same limit.
+#: A real system's trace file may have at most this many members, this many services and this many
+#: message kinds.
 _MAX_NAMES = 1000
 _ENDS_LEADERSHIP = ("crash", "pause", "command")
 _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
@@ -162,9 +162,9 @@ class ObservedTrace(Trace):
         self.seed = 0
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
-        # Choose the word for an epoch. It is "term" if the observed nodes run Raft themselves, as
-        # etcd's members do. It is "epoch" if they are only clients of a service such as etcd,
-        # because their epochs are then fencing tokens and not Raft terms.
+        # Choose the word for an epoch. Use "term" if the observed nodes run Raft themselves, as
+        # etcd's members do. Use "epoch" if they are only clients of a service, because a client's
+        # epoch is a fencing token.
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
         # The base class `Trace` expects the C++ engine's trace object here. `_ObservedRows` can

@@ -30,7 +30,7 @@ class RoleSpan:
 
 @dataclasses.dataclass(frozen=True)
 class Mark:
-    """An event that plots mark with a symbol, such as a node's crash.
+    """An event, such as a crash, that appears as a symbol in a plot.
 
     `kind` is a key of `electionlab.plot.style.MARKS`.
     """
@@ -306,9 +306,8 @@ class _QueuedMessages:
 
     def wait(self, message: int, at_ns: int, in_service: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        # `in_service` is true when the receiver starts to process the message. A message that had
-        # to wait until now already has an entry, so update that entry instead of adding a second
-        # one.
+        # `in_service` is true when the receiver starts to process the message. If the message was
+        # queued earlier, update its existing entry instead of adding a new entry.
         if in_service and copies and not copies[0].in_service:
             copies[0].in_service = True
         else:
@@ -406,7 +405,7 @@ ANSWERS = ("granted", "accepted", "yes", "ok", "written", "succeeded")
 
 
 def answer_in(fields: Mapping[str, Any]) -> bool | None:
-    """Returns True if a message's fields grant a request, and False if they refuse one.
+    """Returns True if a message grants a request, and False if it refuses the request.
 
     Returns None if the message has none of the boolean fields in `ANSWERS`.
     """
@@ -431,9 +430,9 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
     return found
 
 
-#: A lost message, as the tuple (record of its sending, time of the loss, reason for the loss,
-#: arrival time, scheduled arrival time). Times are in ns. The arrival time is None if the message
-#: never reached the receiver.
+#: A tuple that describes a lost message: (send record, loss time, reason, arrival time, scheduled
+#: arrival time). Times are in ns. The arrival time is None if the message never reached the
+#: receiver.
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
@@ -456,9 +455,8 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
         end = at if at > sent else sent + median_ms
-        # A lost message has an arrival time if it reached the receiver, waited in the queue, and
-        # was lost when the receiver crashed. Such a message's flight ends at its arrival, not at
-        # the crash.
+        # If the message arrived before it was lost, end its flight at the arrival time. This
+        # happens when the receiver crashes while the message is still in its queue.
         if arrived_ns is not None:
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):

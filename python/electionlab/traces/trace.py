@@ -295,8 +295,8 @@ class Trace:
         other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
         sends = kinds == _ROW_KINDS.index("send")
         arrives = (c["message"] >= 0) & ~sends
-        # Find the id of each row's note, such as "grants_vote". Rows with the same code in the
-        # column `text` have the same id, so it is enough to decode one row per code.
+        # Find each row's note id, such as "grants_vote". The id depends only on the code in the
+        # column `text`, so decode just one row per code.
         examples = {code: row for row, code in enumerate(c["text"].tolist())}
         ids = {code: self.row(row).get("note", "") for code, row in examples.items()}
         return pd.DataFrame(

@@ -25,9 +25,9 @@ struct Finding {
     std::uint64_t wanted = 0;
 };
 
-// The results of expanding one chunk (a group of consecutive states) of the search queue. In a
-// multi-threaded search, the results include the candidates. These are the successor states that
-// may be new, listed in the order in which they were found.
+// The results of expanding one chunk of the search queue. A chunk is a group of consecutive states.
+// In a multi-threaded search, `candidates` lists the successor states that may be new, in the order
+// of discovery.
 struct ChunkResult {
     struct Candidate {
         std::uint64_t fingerprint;
@@ -79,7 +79,7 @@ class BreadthFirst {
     }
 
  private:
-    // The threads expand this many chunks of the queue before their results are merged.
+    // The number of queue chunks in one batch. The threads' results are merged after each batch.
     static constexpr std::size_t batch_size = 64;
     // The search expands states in groups of this size to reduce cache misses. It first prefetches
     // the hash table entries for all successors of a group, and only then looks them up.
@@ -230,9 +230,9 @@ class BreadthFirst {
     // Inserts a successor state directly into the visited set. Only a single-threaded search may do
     // this.
     //
-    // A multi-threaded search records a violating state once for each transition in the batch that
-    // reaches it. This function does the same, so that the result does not depend on the number of
-    // threads.
+    // Several transitions in a batch may reach the same violating state. A multi-threaded search
+    // records the state once per transition. This function does the same, so that the result does
+    // not depend on the number of threads.
     void insert_directly(StateId from, GlobalState state, const Transition& t, ThreadData& own,
                          ChunkResult& f) {
         const auto shard = static_cast<std::uint32_t>(t.fingerprint % Visited::shards);
@@ -290,10 +290,10 @@ class BreadthFirst {
         }
     }
 
-    // Finishes the current depth of the breadth-first search and starts the next one. Returns false
-    // if the search is over. It also reports what was found at the finished depth, namely invariant
-    // violations and example runs for `sometimes` (reachability) predicates. All smaller depths are
-    // complete, so the reported runs are as short as possible.
+    // Finishes the current depth of the search and starts the next depth. Returns false if the
+    // search is over. Also reports the finished depth's invariant violations, and its example runs
+    // for `sometimes` (reachability) predicates. These runs are as short as possible, because all
+    // smaller depths have been searched.
     bool next_level() {
         std::size_t found = 0;
         for (const Frontier& shard : next_) {
@@ -388,9 +388,9 @@ class BreadthFirst {
         result_.depth = static_cast<std::int64_t>(result_.levels.size()) - 1;
         if (!collector_.should_continue(static_cast<std::int64_t>(visited_.size()),
                                         static_cast<std::int64_t>(waiting), bytes())) {
-            // A bound or the caller has stopped the search in the middle of a depth. Report the
-            // violations and example runs found so far. They are still as short as possible,
-            // because all smaller depths are complete.
+            // The search was stopped partway through a level. Report the violations and example
+            // runs found so far. They are still as short as possible, because all earlier levels
+            // are complete.
             report_findings();
         }
     }

@@ -1,6 +1,6 @@
-// The bookkeeping that all searches share. `Collector` records invariant violations, and example
-// runs that reach a requested condition (witnesses). It also enforces the bounds, reports progress
-// and builds the search result.
+// `Collector` does the bookkeeping for all searches. It records invariant violations and witnesses.
+// A witness is an example run that reaches a requested condition. `Collector` also enforces the
+// bounds, reports progress and builds the search result.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// The queue of states that wait to be expanded. A state is stored as its id, its length and its
-// 32-bit words, all encoded as varints to save memory.
+// The queue of states that are waiting to be expanded. For each state, the queue stores the id, the
+// length and the 32-bit words. All of these are encoded as varints to save memory.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Builds a part of the state graph that is small enough to be drawn.
+// Builds part of the state graph. The part is kept small enough to draw.
 #pragma once
 
 #include <cstdint>

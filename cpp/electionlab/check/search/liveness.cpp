@@ -27,9 +27,9 @@ bool is_fair(StepKind kind) {
            kind == StepKind::start;
 }
 
-// Returns a copy of `step` in which `what` is a plain message id. If time is modelled, `what`
-// normally also encodes the message's remaining delay, so it changes with every tick. The fairness
-// check needs an id that stays the same while the message is in flight.
+// Returns a copy of `step` in which `what` is a plain message id. The fairness check needs an id
+// that does not change. If time is modelled, the original `what` includes the message's remaining
+// delay and changes at every tick.
 Step by_message(const Space& space, Step step) {
     if (step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down ||
         step.kind == StepKind::lose || step.kind == StepKind::duplicate) {
@@ -81,12 +81,13 @@ class LassoSearch {
     struct Edge {
         // The successor state, or `no_index` if the step reaches the goal or exceeds a bound.
         Index to;
-        // The step that this edge takes. For a step that concerns a message, `step.what` identifies
-        // the message without its remaining delay, so the value stays the same while time passes.
+        // The step that this edge takes. If the step involves a message, `step.what` identifies the
+        // message. It leaves out the message's remaining delay, so it does not change as time
+        // passes.
         Step step;
         // The amount that the search subtracted from all nonzero epochs after this step. The search
-        // renumbers the epochs so that the lowest is 1, because runs with ever-growing epochs then
-        // show up as cycles.
+        // lowers the epochs until the lowest is 1. This makes a run with ever-growing epochs appear
+        // as a cycle.
         Epoch shift;
     };
     struct Node {
@@ -325,9 +326,9 @@ class LassoSearch {
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
     // Whether a fair cycle must take `step` if the step stays enabled. `shifted` means that the
-    // epochs grow in each round of the cycle. In such a cycle, fairness does not apply to messages
-    // that carry an epoch. Each round has its own messages with higher epochs, so no single such
-    // message stays in flight forever.
+    // epochs grow each time the cycle repeats. Fairness then ignores messages that carry an epoch.
+    // These messages cannot stay in flight forever, because each repetition has new messages with
+    // higher epochs.
     [[nodiscard]] bool needs_fairness(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
@@ -336,10 +337,9 @@ class LassoSearch {
     }
 
     // Reports a counterexample if a fair run can stay in this strongly connected component forever.
-    // If a delivery, timer or similar step is enabled in every state of the component, a fair run
-    // must eventually take it. So each such step needs an edge that stays inside the component.
-    // `shifted` asks for a cycle with growing epochs, so the component then also needs an edge that
-    // raises the epochs.
+    // A fair run must eventually take any delivery, timer or similar step that is enabled in all of
+    // the component's states. So these steps must have edges that stay inside the component. If
+    // `shifted` is true, the component must also have an edge that raises the epochs.
     void check_component(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
         const auto inside = [&](Index at) {
@@ -533,8 +533,8 @@ class LassoSearch {
     // The amount that was subtracted from all nonzero epochs of the initial state, so that its
     // lowest epoch is 1.
     Epoch first_shift_ = 0;
-    // The search stores states with renumbered epochs, in which the lowest epoch is 1. While it
-    // builds a counterexample, it adds this amount to get the real epochs.
+    // The offset from stored epochs to real epochs while a counterexample is built. In a stored
+    // state, the epochs are renumbered so that the lowest is 1.
     Epoch raised_ = 0;
     Space::Worker worker_, hash_worker_, unbounded_worker_;
     std::vector<Node> nodes_;

@@ -1,11 +1,11 @@
 // The liveness check. It verifies that every fair run eventually reaches a goal, or finds a fair
 // run that never does.
 //
-// A run is fair if it does not postpone a step forever while that step stays enabled (weak
-// fairness). Fairness applies to message deliveries, timers, clock ticks, the end of a pause and
-// the healing of a partition. It does not force faults to happen. A counterexample is a lasso,
-// which is a prefix of steps followed by a cycle that repeats forever. The cycle is empty if the
-// prefix ends in a state in which no step has to happen.
+// A run is fair if no step stays enabled forever without being taken (weak fairness). This rule
+// covers message deliveries, timers, clock ticks, the end of a pause and the healing of a
+// partition. It does not cover faults. A counterexample consists of a prefix and a cycle that
+// repeats forever (a lasso). The cycle is empty if fairness requires no further step after the
+// prefix.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ struct Lasso {
     /// The steps that repeat forever. They lead from the last state of `prefix` back to that state.
     /// There are no steps if the run ends in that state.
     Path cycle;
-    Epoch shift = 0;  ///< how much one round of the cycle raises all epochs
+    Epoch shift = 0;  ///< how much all epochs grow in each pass through the cycle
 };
 
 struct LivenessResult {
@@ -42,15 +42,15 @@ struct LivenessResult {
     std::exception_ptr failure{};
 };
 
-/// Searches for a fair run that starts in the initial state and never reaches `goal`. Steps beyond
-/// the bounds are not explored, and they might lead to the goal. The search therefore does not
-/// report a run in which fairness requires such a step.
+/// Searches for a fair run that starts in the initial state and never reaches `goal`. A run is not
+/// reported if fairness would force it to take a step beyond the bounds. The search does not
+/// explore those steps, so they might reach the goal.
 ///
-/// To find runs with ever-growing epochs, the search renumbers the epochs of each state so that the
-/// lowest is 1. It does this only if the protocol declares its epoch fields. The bound on epochs
-/// then limits the difference between the highest and the lowest epoch, and `goal` must not depend
-/// on absolute epoch numbers. The search skips steps that would behave differently with higher
-/// epochs. Before it reports a cycle, it replays the cycle three times with the real epochs.
+/// The search can find runs whose epochs grow forever, if the protocol declares its epoch fields.
+/// To do so, it renumbers the epochs of each state so that the lowest is 1. The epoch bound then
+/// limits the gap between the highest and the lowest epoch. `goal` must not depend on absolute
+/// epoch numbers. The search skips steps that would behave differently with higher epochs. Before
+/// it reports a cycle, it replays the cycle three times with the real numbers.
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 

@@ -8,9 +8,10 @@
 namespace electionlab::check {
 namespace {
 
-// The partial-order reduction immediately takes invisible steps, which send messages but change no
-// node. Such steps can produce new messages forever, so these constants limit how many are taken in
-// a row. Stopping early is sound, because the ordinary search still tries the remaining steps.
+// An invisible step sends messages but changes no node's state. The partial-order reduction takes
+// such steps immediately. They could produce new messages forever, so these constants limit how
+// many it takes in a row. The limits are safe, because the ordinary search still tries the
+// remaining steps.
 constexpr std::size_t max_chain_length = 3;
 constexpr int max_invisible_rounds = 4;
 constexpr std::int64_t max_invisible_copies = 8;
@@ -42,9 +43,9 @@ void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<
             break;
         }
     }
-    // The reduction may only add messages to a state, so discard the result if a message of the old
-    // state is missing. That happens if a step consumed a message, and the limit on identical
-    // messages in flight blocked its replacement.
+    // Keep the new state only if it still has all messages of the old state, because the reduction
+    // must never remove a message. A message can go missing if a step consumes it and then sends an
+    // identical one. The limit on identical messages in flight may block the new copy.
     if (space_.has_messages_of(state_, state)) {
         state.swap(state_);
         if (taken != nullptr) {
@@ -87,9 +88,8 @@ void PartialOrderReduction::try_step(const Step& step, Input input) {
         return;
     }
     chain_.push_back({step, entry.number});
-    // This step changes no node, so it can be repeated at any time to send the same messages again.
-    // Delivering those messages right now therefore rules out no later behaviour, so try to deliver
-    // them as well.
+    // Also try to deliver the messages that this step sends. No later behaviour is lost, because
+    // the step changes no node and can send the same messages again at any time.
     if (!keeps_delivered_ && chain_.size() < max_chain_length) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);

@@ -22,9 +22,8 @@ class PartialOrderReduction {
  public:
     PartialOrderReduction(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
-    /// Advances `state` by the steps that put more messages in flight without changing any node. If
-    /// `taken` is not null, those steps are appended to it. Every message that was in flight before
-    /// is still in flight afterwards.
+    /// Applies to `state` the steps that only send messages and change no node. If `taken` is not
+    /// null, these steps are appended to it. All messages that were in flight stay in flight.
     void take(std::vector<std::uint32_t>& state, std::vector<Step>* taken = nullptr);
 
  private:
@@ -39,7 +38,8 @@ class PartialOrderReduction {
     const SearchSettings& settings_;
     // Whether a delivered message stays in flight, as it does in a duplicating network.
     const bool keeps_delivered_;
-    // The reduction stops sending a message once this many copies of it are in flight.
+    // The partial-order reduction does not send a message if this many copies are already in
+    // flight.
     const std::int64_t copies_;
     // The sequence of steps being tried. Each step after the first delivers a message that the
     // previous step sends.

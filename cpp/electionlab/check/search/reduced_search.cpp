@@ -60,8 +60,8 @@ class ReducedSearch {
     static constexpr std::size_t task_size = 64;   // states per task
     static constexpr std::size_t batch_size = 32;  // tasks per batch
 
-    // Records how the search reached a state. It took `step` in the state `parent`. For the initial
-    // state, `parent` is `no_state`.
+    // Records how the search reached a state: by taking `step` from the state `parent`. For the
+    // initial state, `parent` is `no_state`.
     struct Edge {
         StateId parent = no_state;
         Step step{};
@@ -74,8 +74,8 @@ class ReducedSearch {
         Edge edge;
         std::size_t begin, length;  // position of the state in the task's `words`
     };
-    // The output of one task of the thread pool. It holds the successors of a few states, grouped
-    // by the shard of the visited set that they belong to.
+    // The output of one task in the thread pool. It holds the successors of a few states. The
+    // visited set is split into shards, and the successors are grouped by shard.
     struct Task {
         std::array<std::vector<Candidate>, shard_count> candidates;
         std::vector<std::uint32_t> words;
@@ -139,9 +139,8 @@ class ReducedSearch {
         return found != 0;
     }
 
-    // Expands a batch of states in parallel. The successors are then inserted into each shard of
-    // the visited set in the order of the batch, so the result is the same for any number of
-    // threads.
+    // Expands a batch of states in parallel. Each shard of the visited set then inserts its share
+    // of the successors in batch order, so the result does not depend on the number of threads.
     void expand_batch(std::span<const StateId> batch) {
         thread_pool_.run((batch.size() + task_size - 1) / task_size,
                          [&](int thread, std::size_t task) {
@@ -215,8 +214,8 @@ class ReducedSearch {
         findings.clear();
     }
 
-    // Rebuilds the run that ends with `edge`. Partial-order reduction takes extra steps that only
-    // send messages. The search does not store those steps, so this function recomputes them.
+    // Rebuilds the run that ends with `edge`. The search does not store the extra send-only steps
+    // that partial-order reduction takes, so this function recomputes them.
     Path path_to(Edge edge) {
         std::vector<Step> chosen;
         while (edge.parent != no_state) {
@@ -234,9 +233,9 @@ class ReducedSearch {
             state = follow(space_, {step}, state).states.back();
         }
         Path path = without_unneeded_steps(space_, steps, is_invisible);
-        // Breadth-first order minimises the number of steps that the search chose. It does not
-        // count the extra steps that partial-order reduction added. So the run is known to be a
-        // shortest one only if it contains no such extra steps.
+        // The search minimises only the number of steps that it chooses itself. Partial-order
+        // reduction may add more steps. If the run contains any added steps, a shorter run may
+        // exist.
         result_.shortest = result_.shortest && path.steps.size() == chosen.size();
         return path;
     }

@@ -453,7 +453,7 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
         result.collisions += !by_fingerprint.try_emplace(fingerprint, number).second;
         states.push_back({&place->first, parent, step});
         result.with_leader += has_leader(space, state);
-        // A state's entries in the two hash tables take an estimated 80 bytes.
+        // Add an estimated 80 bytes for the state's entries in the two hash tables.
         bytes += sizeof(State) + place->first.capacity() + 80;
         return true;
     };
@@ -476,7 +476,8 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
                         [&] { return path_to(0, {}); });
         std::vector<Transition> transitions;
         std::vector<std::uint32_t> next;
-        // The index of the last state at the depth that is being expanded.
+        // The search expands the states one depth at a time. This is the index of the last state at
+        // the current depth.
         std::uint32_t level_end = 0;
         result.levels.push_back(1);
         bool should_continue = !collector.stops_at_violation();

@@ -29,14 +29,14 @@ enum class Order : std::uint8_t {
     breadth,  ///< breadth-first, so the first counterexample is a shortest one
     depth,    ///< depth-first, which needs little memory besides the visited set
     walks,    ///< random walks from the initial state, without a visited set
-    swarm,    ///< many small randomised depth-first searches of growing depth
+    swarm,    ///< many small randomised depth-first searches, with a growing depth limit
 };
 
 /// How a breadth-first search avoids states that cannot lead to anything new.
 enum class Reduction : std::uint8_t {
     none,
-    /// Skips a new state if a visited state allows all the same behaviour. The reported runs are
-    /// still as short as possible.
+    /// Skips a new state if a visited state can already do everything that the new state can do.
+    /// The reported runs are still as short as possible.
     shortest,
     /// Applies partial-order reduction, in addition to skipping redundant states as `shortest`
     /// does.
@@ -59,14 +59,14 @@ struct SearchSettings {
     std::function<bool(const Progress&)> progress{};
     Reduction reduction = Reduction::none;
     /// Decides whether partial-order reduction may take a step immediately, instead of trying it in
-    /// every order. That is sound if the step is independent of all other steps. The default
-    /// accepts the steps that leave their node unchanged. Tests replace this function with a
-    /// deliberately unsound one.
+    /// every order. Doing so is sound if the step is independent of all other steps. By default, a
+    /// step qualifies if it does not change its node's state. Tests replace this function with a
+    /// deliberately unsound version.
     bool (*is_invisible)(const Rules&, const Reaction&) =
         [](const Rules&, const Reaction& reaction) { return reaction.after == reaction.before; };
 };
 
-/// A run, as its steps and the states along them.
+/// The steps of a run, and the states that the run passes through.
 struct Path {
     std::vector<Step> steps;
     /// The state before the first step, followed by the state after each step.

@@ -1,5 +1,5 @@
-// The visited set of the reduced search. It can tell whether a stored state subsumes a new one,
-// which means that exploring the new state would find nothing more.
+// The set of states that the reduced search has visited. It can tell whether a stored state
+// subsumes a new state. If so, exploring the new state would find nothing more.
 //
 // State A subsumes state B if three conditions hold. Each node has the same state in A and B. Every
 // message in flight in B is also in flight in A. A has used no more of the fault budget than B. The
@@ -18,9 +18,8 @@
 
 namespace electionlab::check {
 
-/// One shard of the visited set. A global state is compared only with stored states that have the
-/// same node states, so all such states must go to the same shard. Only one thread at a time may
-/// use a shard.
+/// One shard of the visited set. Global states with the same node states must go to the same shard,
+/// because they are compared with each other. Only one thread at a time may use a shard.
 class SubsumptionTable {
  public:
     struct Entry {
@@ -41,9 +40,8 @@ class SubsumptionTable {
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
-    /// Looks up the group of stored global states in which every node has the same state as in
-    /// `state`. Returns false if that group is empty. Later calls of `subsumes` and `add` work on
-    /// that group.
+    /// Selects the group of stored states whose nodes all match the nodes in `state`. Returns false
+    /// if the group is empty. Later calls of `subsumes` and `add` use this group.
     bool select(GlobalState state) {
         group_ = &groups_[key(space_, state, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
@@ -69,10 +67,10 @@ class SubsumptionTable {
             });
     }
 
-    /// Stores a new state, and stops comparing against the stored states that the new state makes
-    /// redundant. The caller must call `select` first. `level_begin` is the index of the first
-    /// state that the search has not expanded yet. A redundant state at or after that index is also
-    /// cleared, so that the search never expands it.
+    /// Stores a new state. The caller must call `select` first. If the new state makes a stored
+    /// state redundant, later comparisons skip the stored state. If that state has not been
+    /// expanded yet, it is also cleared, so that the search never expands it. The unexpanded states
+    /// start at index `level_begin`.
     void add(Entry entry, std::size_t level_begin) {
         Summary own;
         for (const std::uint32_t permutation : permutations_) {
@@ -100,9 +98,9 @@ class SubsumptionTable {
     }
 
  private:
-    // A small digest of a state, used as a quick filter. Most states do not make each other
-    // redundant, and comparing two digests usually shows that. The slow comparison of the messages
-    // in flight is needed only for the remaining pairs.
+    // A small digest of a state. Two digests are usually enough to show that neither state makes
+    // the other redundant. Only the remaining pairs of states need the slow comparison of their
+    // messages in flight.
     struct Summary {
         // A Bloom filter of the messages in flight. Each message sets one bit.
         std::bitset<128> messages;
@@ -149,9 +147,8 @@ class SubsumptionTable {
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
     // The entry of `groups_` that belongs to the state last passed to `select`.
     std::vector<Summary>* group_ = nullptr;
-    // With symmetry reduction, `select` hashes a state once for each permutation of the node ids
-    // and uses the smallest hash. This list holds the indices of all permutations that gave that
-    // smallest hash.
+    // With symmetry reduction, `select` hashes a state once for each permutation of the node ids.
+    // This list holds the indices of the permutations with the smallest hash.
     std::vector<std::uint32_t> permutations_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };

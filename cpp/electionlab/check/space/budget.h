@@ -15,23 +15,23 @@
 
 namespace electionlab::check {
 
-/// The budget value that allows a fault any number of times. The checker does not count the
-/// occurrences of such a fault.
+/// A budget with this value allows a fault any number of times, so the checker does not count that
+/// fault.
 inline constexpr std::uint8_t unlimited = 255;
 
-/// How often the checker may inject each fault in one run. By default it injects none.
+/// How many times the checker may inject each fault in one run. By default it injects no faults.
 struct FaultBudget {
     std::uint8_t crashes = 0;
     std::uint8_t restarts = unlimited;  ///< restarts of crashed nodes
-    /// How often a node may crash and restart in a single step.
+    /// The maximum number of reboots. A reboot crashes and restarts a node in a single step.
     std::uint8_t reboots = 0;
     std::uint8_t lost_disks = 0;  ///< restarts with an empty disk
     std::uint8_t losses = 0;      ///< lost messages
     std::uint8_t duplicates = 0;  ///< duplications of a message in flight
     std::uint8_t pauses = 0;
     std::uint8_t partitions = 0;
-    /// The partitions that may occur, each as a list of groups. If it is empty, every split into
-    /// two groups may occur.
+    /// The partitions that may occur. Each partition is a list of groups of nodes. If no partitions
+    /// are listed, the cluster may split into any two groups.
     std::vector<std::vector<std::vector<NodeId>>> partition_family{};
     /// Whether the checker also tries partitions that block messages in only one direction.
     bool one_way = false;
@@ -85,9 +85,8 @@ struct Bounds {
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
-    /// The maximum number of elections in a run. A step counts as an election if a node raises its
-    /// epoch when a timer fires. A step also counts if a node raises its epoch and ends up as a
-    /// candidate.
+    /// The maximum number of elections in a run. An election is a step in which a node raises its
+    /// epoch, either on a timeout or while it becomes or remains a candidate.
     std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);

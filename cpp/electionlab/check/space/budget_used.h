@@ -40,7 +40,7 @@ class BudgetUsed {
     /// The index of the current partition plus 1, or 0 if the network is not partitioned.
     [[nodiscard]] std::uint32_t partition() const { return static_cast<std::uint32_t>(get(cut)); }
 
-    /// Returns the used budget after `step`.
+    /// Returns how much of the fault budget has been used after `step`.
     [[nodiscard]] BudgetUsed after(const Step& step, const FaultBudget& budget) const {
         switch (step.kind) {
             case StepKind::deliver:
@@ -119,9 +119,9 @@ class BudgetUsed {
         }
     }
     // Returns the number of elections so far. Each election sets one more bit at the top of the
-    // `commands` field, so this function counts the leading 1 bits. The flags for client commands
-    // use the low bits of the same field. The two ranges can touch only once the bound on elections
-    // is reached, and the result may then be too high.
+    // `commands` field, so this function counts the leading 1 bits. Client commands set the low
+    // bits of the same field. Once the bound on elections is reached, a command's bit may lie next
+    // to the election bits, and the result may then be too high.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }

@@ -37,8 +37,8 @@ class Deadlines {
     Deadlines(Rules& rules, Timing timing);
 
     [[nodiscard]] const Item& operator[](std::uint32_t item) const { return items_[item]; }
-    /// Returns the id of the `Item` for a `message` that has just been sent. The item's remaining
-    /// ticks cover the whole network delay.
+    /// Returns the id of the `Item` for a `message` that has just been sent. The item still has the
+    /// whole network delay to wait.
     std::uint32_t sent(MessageId message);
     /// Returns the id of an `Item` that holds `message` and has the same remaining ticks as `item`.
     std::uint32_t with_message(std::uint32_t item, MessageId message);

@@ -105,15 +105,14 @@ void Expansion::add_in_flight_steps() {
     }
 }
 
-// Checks the deadline of `item`, which is a message in flight or an armed timer. Returns true only
-// for a message that may arrive now. For a timer that may fire now, this function adds the firing
-// step itself. If the item cannot wait for another tick, the function also keeps time from
-// advancing.
+// Returns whether `item` is a message that may arrive now. If `item` is a timer that may fire now,
+// the function adds the step that fires it, and returns false. If the item's deadline has been
+// reached, the function also prevents the next clock tick.
 bool Expansion::is_due(std::uint32_t item) {
     const Deadlines::Item& each = (*space_.deadlines_)[item];
     const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
-    // A paused node handles its messages and timers late, so their deadlines do not keep time from
-    // advancing.
+    // Time may advance past the deadlines of a paused node, because the node handles its messages
+    // and timers late.
     const bool waits = worker_.locals[node - 1]->paused;
     time_may_pass_ = time_may_pass_ && (each.max_ticks > 0 || waits);
     if (each.timer && each.min_ticks == 0 && !waits) {
@@ -388,9 +387,9 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
     }
 }
 
-// Whether sending `reaction.sends[send]` adds a copy of that message to the network. No copy is
-// added if the limit on identical messages in flight has been reached. A `duplicating` network
-// keeps only one copy, so no copy is added if it already holds the message.
+// Whether sending `reaction.sends[send]` adds a copy of that message to the network. It does not if
+// the number of copies in flight is already at its limit. In a `duplicating` network, the limit is
+// one copy.
 bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_t send,
                           bool is_taken) {
     const auto& limit = space_.settings_.bounds.copies;

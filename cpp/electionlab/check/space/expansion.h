@@ -40,21 +40,21 @@ class Expansion {
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);
     [[nodiscard]] bool are_new(const std::vector<MessageId>& sends) const;
-    // Adds a step that runs no handler, such as the loss of a message. If the step adds a message
-    // to the network, `more` points to the hashes of that message. If the step removes a message,
-    // `less` points to the hashes of that message. Either pointer may be null.
+    // Adds a step that runs no handler, for example a step that loses a message. `more` points to
+    // the hashes of the message that the step adds to the network. `less` points to the hashes of
+    // the message that the step removes. Either pointer may be null.
     void add(const Step& step, const std::uint64_t* more = nullptr,
              const std::uint64_t* less = nullptr);
-    // Computes the fingerprint of the successor state, and appends `transition` to the output. A
-    // fingerprint is derived from the sum of the hashes of a state's parts. The step changes that
-    // sum by replacing the node's state and by sending messages, and `delta` holds this change.
+    // Computes the fingerprint of the successor state, and appends `transition` to the output. To
+    // compute a fingerprint, the checker sums the hashes of a state's parts. `delta` is the amount
+    // by which the node's new state and the sent messages change the sum.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
                                                   const std::uint64_t* delta) const;
 
-    // These functions collect the hashes to subtract when the successor's fingerprint is computed.
-    // A message's hash is subtracted if the step removes the message from the network. It is also
-    // subtracted if the step sends the message but the network discards it immediately.
+    // These functions collect the hashes of the messages that must be subtracted from the next
+    // state's fingerprint. These are the messages that the step removes from the network, and any
+    // new messages that the network discards immediately.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
     bool adds_copy(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
@@ -78,11 +78,11 @@ class Expansion {
     const bool keeps_delivered_;
     // Whether a successor's fingerprint can be computed without building the successor.
     const bool is_incremental_;
-    // Whether every message that a node sends enters the network. The limit on identical messages
-    // in flight still applies when this flag is true.
+    // Whether every sent message enters the network, unless it exceeds the limit on identical
+    // messages in flight.
     bool all_sends_enter_;
-    // Whether `handle` may compute a successor's fingerprint simply by adding a cached difference
-    // of hashes. This fast path depends on the settings and on the current state.
+    // Whether `handle` may use the fast path, which computes a successor's fingerprint by adding a
+    // cached hash difference. The settings and the current state determine this flag.
     bool has_fast_path_;
     // Whether any node that is up could crash, reboot, pause or resume in this state.
     bool may_fail_;

@@ -26,7 +26,7 @@ class Histories {
     explicit Histories(const Names& names);
 
     struct Claim {
-        /// The id of the history that includes the new leader.
+        /// The id of the history after the new leader has been added.
         std::uint32_t history = 0;
         /// Whether the node is the only one that has been leader in this epoch.
         bool is_alone = true;

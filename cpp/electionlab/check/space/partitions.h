@@ -1,4 +1,4 @@
-// The numbered list of the partitions that may occur, with the links that each one cuts.
+// Lists and numbers the possible network partitions, and records which links each partition cuts.
 #pragma once
 
 #include <cstddef>

@@ -36,8 +36,8 @@ class Reactions {
 
     struct Known {
         Reaction reaction{};
-        /// How much this handler call changes the sum of hashes from which a global state's
-        /// fingerprint is derived. The change covers the node's new state and the messages that it
+        /// A global state's fingerprint is derived from a sum of hashes. This is how much the
+        /// handler call changes that sum, through the node's new state and the messages that it
         /// sends. There is one entry for each permutation of the node ids.
         std::vector<std::uint64_t> delta{};
         /// One bit for each invariant that this handler call violates.
@@ -53,9 +53,10 @@ class Reactions {
     struct alignas(32) Entry {
         std::uint64_t key = 0;
         const Known* known = nullptr;  ///< null if this slot of the table is empty
-        /// How much the step changes the sum of hashes from which a global state's fingerprint is
-        /// derived. Unlike `Known::delta`, this value also subtracts the hash of the delivered
-        /// message. It does not cover the permuted node ids of symmetry reduction.
+        /// A state's fingerprint is derived from a sum of hashes, and `delta` is the amount that
+        /// the step adds to this sum. Unlike `Known::delta`, it accounts for the removal of the
+        /// delivered message. It applies only to the original node ids, not to the permutations
+        /// that symmetry reduction uses.
         std::uint64_t delta = 0;
         std::uint32_t number = 0;
         /// Whether the search can use its fast path for this handler call. The input must be a

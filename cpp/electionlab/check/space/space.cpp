@@ -45,10 +45,10 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// Appends the names of the checked invariants to `names`, so that name i belongs to bit i in a mask
-// of violated invariants. The order is: invariants of single nodes, "one leader per epoch",
-// invariants of global states, and predicates on steps (`between`). Returns the checks to apply
-// after each handler call.
+// Appends the names of the checked invariants to `names`, and returns the checks to apply after
+// each handler call. Name i corresponds to bit i in a mask of violated invariants. The invariants
+// of single nodes come first. They are followed by "one leader per epoch", the invariants of global
+// states, and the predicates on steps (`between`).
 Reactions::Checks Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                          std::vector<std::string>& names) {
     Reactions::Checks checks;

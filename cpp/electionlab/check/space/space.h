@@ -1,14 +1,14 @@
 // The state space: the global states of a cluster and the transitions between them.
 //
-// A global state is an array of 32-bit words. It starts with one id for the state of each member
-// and service. Next come the id of the history of leaders, the used fault budget, and the messages
-// in flight. The state's fingerprint is derived from the sum of the hashes of these parts, so a
-// step can update the fingerprint incrementally. With symmetry reduction, the checker uses the
-// smallest sum over all permutations of the node ids.
+// A global state is an array of 32-bit words. The array starts with one state id for each member
+// and service. It then holds an id for the history of leaders, the fault budget used so far, and
+// the messages in flight. Each part has a hash. The fingerprint is derived from the sum of these
+// hashes, so a step can update it incrementally. With symmetry reduction, the checker tries all
+// permutations of the node ids and uses the smallest sum.
 //
-// Some protocols draw a random number when a node starts. Their initial state holds nodes that have
-// not started yet. The first steps of a run then start the nodes in the order of their ids, and the
-// search tries each outcome of each draw.
+// Some protocols draw a random number when a node starts. For these protocols, no node has started
+// in the initial state. The first steps of a run start the nodes in id order, and the search tries
+// every possible random number.
 //
 // expansion.cpp lists the enabled steps of a state, and successor.cpp builds the state after a
 // step.
@@ -113,8 +113,8 @@ class Space {
         /// Whether to build every successor state and compute its fingerprint from scratch. Tests
         /// set this flag to verify the incremental fingerprints.
         bool disables_fast_paths = false;
-        /// If this pointer is not null, the list receives the steps that were skipped because they
-        /// exceed a bound. Only clock ticks and steps that a node handles are listed.
+        /// An optional output list of the steps that were skipped because they exceed a bound. It
+        /// includes only clock ticks and steps that a node handles.
         std::vector<Step>* cut_steps = nullptr;
 
      private:
@@ -128,20 +128,20 @@ class Space {
         std::vector<const LocalInfo*> locals;  // the nodes of the state being expanded
     };
 
-    /// Returns the initial state. Normally all members and services have already started in that
-    /// state. If starting involves a random draw, none of them has started.
+    /// Returns the initial state. Normally all members and services are already running in it. But
+    /// if starting a node needs a random number, no node has started yet.
     [[nodiscard]] std::vector<std::uint32_t> initial(Worker& worker);
     [[nodiscard]] std::uint64_t fingerprint(GlobalState state, Worker& worker) const;
     /// Appends all enabled transitions of `state` to `out`, in a fixed order.
     void expand(GlobalState state, Worker& worker, std::vector<Transition>& out);
     /// Builds the state that `transition` leads to, and appends its 32-bit words to `out`.
     void build(GlobalState state, const Transition& transition, std::vector<std::uint32_t>& out);
-    /// Whether the state `more` has every message in flight that the state `fewer` has, with at
-    /// least as many copies. The network must be unordered, and time must not be modelled.
+    /// Whether every message in flight in `fewer` is also in flight in `more`, with at least as
+    /// many copies. The network must be unordered, and time must not be modelled.
     [[nodiscard]] bool has_messages_of(GlobalState more, GlobalState fewer) const;
-    /// Whether the search can skip `transition` because it leads to nothing new. That is the case
-    /// if the step changes no node, changes no link and adds no new message to the network. The
-    /// network must be unordered, and time must not be modelled.
+    /// Whether the search can skip `transition` because it changes no node, changes no link and
+    /// adds no new message to the network. Call this function only if the network is unordered and
+    /// time is not modelled.
     [[nodiscard]] bool gains_nothing(GlobalState state, const Transition& transition) const;
     /// Returns the lowest nonzero epoch in any node or message, or 0 if there is none.
     [[nodiscard]] Epoch least_epoch(GlobalState state) const;
@@ -156,10 +156,9 @@ class Space {
     [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.
     [[nodiscard]] std::uint64_t broken(GlobalState state) const;
-    /// Returns one bit for each invariant that `state` violates, given that its predecessor
-    /// `before` has already been checked. The built-in invariants depend only on the nodes' states.
-    /// So if no node has changed and the user gave no `always` predicates, this function skips the
-    /// check and returns 0.
+    /// Returns one bit for each invariant that `state` violates. Its predecessor `before` must
+    /// already have been checked. If no node has changed, the built-in invariants need no new
+    /// check. The function then returns 0, unless the user gave `always` predicates.
     [[nodiscard]] std::uint64_t broken_since(GlobalState before, GlobalState state) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, state.begin());
@@ -256,8 +255,8 @@ class Space {
         return hash == 0 ? 1 : hash;
     }
     void sum_up(GlobalState state, std::vector<std::uint64_t>& sums) const;
-    /// Sets each entry of `sums` to `base` plus the hashes of all node states and of the history of
-    /// leaders. There is one entry for each permutation of the node ids.
+    /// Fills `sums` with one sum per permutation of the node ids. Each sum is `base`, plus the
+    /// hashes of all node states, plus the hash of the leader history.
     void sum_up_nodes(GlobalState state, std::uint64_t base,
                       std::vector<std::uint64_t>& sums) const;
 

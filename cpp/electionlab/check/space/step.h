@@ -43,8 +43,8 @@ struct Step {
     NodeId node = no_node;  ///< the node that the step affects
     /// Identifies the message, timer, partition or command of this step, depending on `kind`.
     std::uint32_t what = 0;
-    /// Which random outcome the step takes, counted from 1. The value is 0 if the step draws no
-    /// random number.
+    /// The number of the random outcome that this step uses, counted from 1. It is 0 if the step
+    /// makes no random draw.
     std::uint32_t draw = 0;
 
     friend bool operator==(const Step&, const Step&) = default;

@@ -11,8 +11,8 @@ namespace electionlab::check {
 
 class Successor {
  public:
-    /// Prepares to apply `transition` to the state `before`. A later call of `make` appends the
-    /// words of the new state to `out`.
+    /// Prepares to apply `transition` to the state `before`. Calling `make` then encodes the new
+    /// state as 32-bit words and appends them to `out`.
     Successor(Space& space, GlobalState before, const Transition& transition,
               std::vector<std::uint32_t>& out);
     void make();
@@ -22,8 +22,8 @@ class Successor {
 
     void react(const Reaction& reaction);
     void tick();
-    // Returns the position in `out_` at which the new state's items begin. Items are the messages
-    // in flight and, if time is modelled, the armed timers.
+    // Returns the position in `out_` of the new state's first item. An item is a message in flight
+    // or an armed timer. Timers are items only if time is modelled.
     [[nodiscard]] Iterator first_item() {
         return out_.begin() + static_cast<std::ptrdiff_t>(begin_ + space_.head_);
     }

@@ -62,8 +62,8 @@ class StableArray {
 
     EL_HOT static Place place_of(std::uint32_t id) {
         const std::uint32_t n = id + first;
-        // `n` is at least `first`, so `| first` does not change the result. It tells the compiler
-        // that the argument is never 0, so the compiler can omit the test for 0.
+        // `| first` tells the compiler that the argument of `bit_width` is never 0, so the compiler
+        // can omit its test for 0. The result stays the same, because `n` is at least `first`.
         const auto top = static_cast<std::uint32_t>(std::bit_width(n | first)) - 1;
         return {top - 8, n - (1U << top)};
     }

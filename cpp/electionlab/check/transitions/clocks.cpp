@@ -52,9 +52,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
         t.ns = std::max<std::int64_t>(0, t.ns);
         const bool ages = t.ns > 0 && !is_never(t);
         if (!ages && i < owners.size()) {
-            // A timestamp's owner is the node whose clock produced it, and the owner determines how
-            // fast the timestamp ages. This timestamp no longer ages, so reset its owner to make
-            // equivalent states compare equal.
+            // This timestamp no longer ages, so its owner no longer matters. Reset the owner, so
+            // that equivalent states compare equal. (The owner is the node whose clock produced the
+            // timestamp.)
             owners[i] = otherwise;
         }
         any_ages = any_ages || ages;
@@ -65,9 +65,9 @@ bool ClockModel::clamp(const Instants& instants, std::vector<NodeId>& owners, No
 // --- detecting handlers that depend on the clock's value ---
 
 void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
-    // The checker does not know the clock's value if clocks are not modelled or their rates are
-    // unknown. A handler must then not depend on that value. To test this, rerun the handler at a
-    // much later time and compare the results.
+    // A handler must not depend on the clock's value unless the checker knows that value. The value
+    // is unknown if clocks are not modelled or their rates are unknown. To test the handler, rerun
+    // it at a much later time and compare the results.
     const bool known =
         instance_.clocks && (instance_.clocks->exact || instance_.clocks->since_start);
     if (invocation.is_handled() && !reads_clock_ && !known) {
@@ -79,11 +79,10 @@ void ClockModel::check_handler(const Invocation& invocation, Outcome& first) {
     }
 }
 
-// Checks that the handler depends only on the ages of its timestamps, and sets `reads_clock_`
-// otherwise. There are two tests, and each reruns the handler and expects an equivalent result. The
-// first test moves all clocks and timestamps forward. The second test takes the timestamps that are
-// too old to track (stored as 0) and makes them even older. This function also records which node's
-// clock produced each timestamp.
+// Sets `reads_clock_` if the handler depends on the values of its timestamps and not just on their
+// ages. Two tests rerun the handler and expect an equivalent result. The first test moves all
+// clocks and timestamps forward. The second test moves back the timestamps that are too old to
+// track (stored as 0). This function also records which node's clock produced each timestamp.
 void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) {
     if (rates_differ_) {
         // Assume at first that each timestamp comes from this node's own clock. The reruns below
@@ -106,12 +105,12 @@ void ClockModel::check_timestamps(const Invocation& invocation, Outcome& first) 
     }
 }
 
-// Returns how many nanoseconds to add to the clock of `node` for a test that reruns a handler at a
-// later time. The result is `by` if all clocks run at the same rate.
+// Returns how many nanoseconds to add to the clock of `node`. The checker shifts the clocks when it
+// reruns a handler at a later time. The result is `by` if all clocks run at the same rate.
 std::int64_t ClockModel::shift_of(NodeId node, std::int64_t by) const {
-    // If the clock rates differ, move each node's clock by a different amount. The amount by which
-    // a timestamp moves then shows which clock produced it. The formula ensures that no amount
-    // equals the difference of two other amounts.
+    // If the clock rates differ, give each node's clock a different shift. A timestamp's shift then
+    // shows which clock produced it. The formula ensures that no shift equals the difference
+    // between two other shifts.
     return rates_differ_ ? by + by / 10'000 * node * node : by;
 }
 
@@ -131,10 +130,10 @@ Outcome ClockModel::run_shifted(Invocation invocation, std::int64_t by) {
     return handlers_.run(invocation, Duration{shift_of(node.node, by)});
 }
 
-// Whether a handler gave an equivalent result when it was rerun with all clocks moved forward.
-// `first` is the original outcome, and `again` is the outcome of the rerun. Only the timestamps may
-// differ, and each must have moved as far as some node's clock. A timestamp may stay unchanged if
-// it means "never" or is too old to track (stored as 0).
+// Whether two outcomes of a handler differ only by a shift in time. `first` is the original
+// outcome, and `again` comes from a rerun with all clocks moved forward. Each timestamp must have
+// moved by the same amount as one of the clocks. It may instead stay unchanged if it means "never"
+// or is 0 (too old to track).
 bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t by) const {
     bool same = first.sends.size() == again.sends.size() &&
                 have_shifted(instance_.instants(first.after), instance_.instants(again.after),
@@ -148,10 +147,10 @@ bool ClockModel::same_when_shifted(Outcome& first, Outcome& again, std::int64_t 
     return same && handlers_.same(first, again);
 }
 
-// Compares the timestamps from a handler call (`first`) with those from a rerun with the clocks
-// moved forward (`again`). Returns whether each timestamp has moved exactly as far as some node's
-// clock, and records that node in `owners`. It also resets `again` to `first`, so that the caller
-// can compare the rest of the two outcomes directly.
+// Returns whether each timestamp in `again` has moved by the same amount as some node's clock, and
+// records that node in `owners`. `first` holds the timestamps from a handler call. `again` holds
+// those from a rerun with the clocks moved forward. The function also overwrites `again` with
+// `first`, so that the caller can compare everything else directly.
 bool ClockModel::have_shifted(const Instants& first, const Instants& again,
                               std::vector<NodeId>& owners, std::int64_t by) const {
     bool same = first.size() == again.size();
@@ -189,7 +188,7 @@ Outcome ClockModel::run_older(Invocation invocation, int way, std::int64_t oldes
     const LocalState& node = invocation.node;
     Instants found;
     for (void* disk : {instance_.stable(node), instance_.published(node), instance_.disk(node)}) {
-        i = 0;  // restart the count, so that all three copies of the disk change alike
+        i = 0;  // reset the counter, so that all three copies of the disk get the same changes
         found.clear();
         instance_.protocol.find_instants(Part::disk, disk, found);
         back(found);

@@ -1,6 +1,6 @@
-// Models the nodes' clocks for the checker. To let time pass, the model makes the timestamps in
-// node states and messages older (see `Clocks`). That is sound only if handlers use nothing but the
-// age of a timestamp, so the model also detects handlers that break this rule.
+// Models the nodes' clocks for the checker. When time passes, the clocks stand still and all stored
+// timestamps become older instead (see `Clocks`). This works only if handlers use a timestamp's age
+// and never its absolute value. The model detects handlers that break this rule.
 #pragma once
 
 #include <cstddef>
@@ -20,15 +20,15 @@ class ClockModel {
     /// have added an offset to `Instant::never()`.
     static bool is_never(Instant t) { return t.ns >= Instant::never().ns / 2; }
 
-    /// Lets one tick pass for a node. Each timestamp in its state becomes older by the time that
-    /// the clock advances in a tick.
+    /// Lets one tick pass for a node. Every timestamp in the node's state becomes one tick older,
+    /// as measured by the clock.
     void age(LocalState& node) const;
     void age(InFlightMessage& message) const {
         age(instance_.instants(message), message.owners, message.from);
     }
-    /// Replaces each timestamp that is too old to track by 0, so that equivalent states compare
-    /// equal. The maximum tracked age is called the horizon (see `Clocks`). Returns whether a clock
-    /// tick would still change the state.
+    /// Sets very old timestamps to 0, so that equivalent states compare equal. The age limit is
+    /// called the horizon (see `Clocks`). Returns whether a clock tick would still change the
+    /// state.
     bool clamp(LocalState& node) const;
     bool clamp(InFlightMessage& message) const;
 
@@ -37,7 +37,7 @@ class ClockModel {
     /// `reads_clock` becomes true. If the clocks run at different rates, this function also records
     /// which node's clock produced each timestamp in `first`.
     void check_handler(const Invocation& invocation, Outcome& first);
-    /// Whether any handler has behaved differently at another clock value.
+    /// Whether `check_handler` has found a handler whose result depends on the clock.
     [[nodiscard]] bool reads_clock() const { return reads_clock_; }
 
     /// Returns the node whose clock produced timestamp number `i`. Returns `otherwise` if `owners`
@@ -65,7 +65,7 @@ class ClockModel {
     Handlers& handlers_;
     // The outcome of rerunning a handler. It is a member so that its buffers are reused.
     Outcome again_;
-    // Whether a tick moves the stored timestamps back instead of advancing the clocks.
+    // If true, a tick leaves the clocks unchanged and makes the stored timestamps older instead.
     bool ages_timestamps_ = false;
     bool rates_differ_ = false;
     bool reads_clock_ = false;

@@ -1,5 +1,5 @@
-// Turns a protocol's random draws into choices that the checker can enumerate, by constructing a
-// random stream that yields a chosen value.
+// Lets the checker try each possible result of a protocol's random draw. For each result, this
+// module builds a random stream that produces it.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +21,8 @@ constexpr std::uint64_t unmix64(std::uint64_t z) {
 }
 static_assert(unmix64(mix64(0x0123'4567'89ab'cdefULL)) == 0x0123'4567'89ab'cdefULL);
 
-/// Returns a random stream that forces one draw to have a chosen outcome. The draw reads the 64-bit
-/// value at position `index` of the stream. It has `choices` equally likely outcomes, each covering
-/// an equal part of the 64-bit range. The returned stream gives outcome number `choice`.
+/// Returns a random stream in which the draw at position `index` has the outcome `choice`. The draw
+/// has `choices` equally likely outcomes. Each outcome covers an equal part of the 64-bit range.
 constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
                                    std::uint32_t choices) {
     const std::uint64_t part = ~std::uint64_t{0} / choices;
@@ -35,7 +34,7 @@ constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
 /// part that contains the value.
 struct Draw {
     NodeId node = no_node;
-    std::uint32_t life = 0;  ///< how often the node had crashed before the draw
+    std::uint32_t life = 0;  ///< how many times the node had crashed before the draw
     std::uint64_t index = 0;
     std::uint32_t choice = 0;
     std::uint32_t choices = 1;

@@ -40,9 +40,10 @@ bool Epochs::shifts_by(Epoch by, Invocation invocation, Outcome expected) {
     return handlers_.same(expected, again);
 }
 
-// Whether any epoch in the node's state or in the message is 0. The checker reruns each handler
-// with all nonzero epochs increased, and expects the resulting epochs to increase equally. An epoch
-// of 0 is not increased, so a correct handler that increments it can fail this test.
+// Whether any epoch in the node's state or in the message is 0. Such an epoch can make a correct
+// handler fail the checker's test of epochs. The test adds a constant to the handler's input
+// epochs, and expects the output epochs to grow by the same constant. But the test leaves an epoch
+// of 0 unchanged.
 bool Epochs::has_zero_epoch(const Invocation& invocation) const {
     const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
         return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });

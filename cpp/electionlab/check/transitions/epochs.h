@@ -1,6 +1,6 @@
-// Shifts the epochs in node states and messages. A protocol that only compares epochs behaves the
-// same when all of them are increased by the same amount. The liveness check uses this to find runs
-// with ever-growing epochs in a finite state space.
+// Adds a constant to all epochs in node states and messages. This does not change how a protocol
+// behaves, as long as the protocol only compares epochs. The liveness check can therefore use a
+// finite state space to find runs whose epochs grow forever.
 #pragma once
 
 #include "electionlab/check/transitions/handlers.h"
@@ -27,10 +27,10 @@ class Epochs {
     void raise(Thing& thing, Epoch by) const {
         instance_.raise_epochs(thing, by);
     }
-    /// Reruns the handler with all nonzero epochs increased by the same amount, and returns whether
-    /// the handler behaves the same. An epoch of 0 is not increased, so it can explain a
-    /// difference. If the handler behaves differently although no epoch is 0, this method throws,
-    /// because the protocol has declared its epoch fields wrongly.
+    /// Returns whether the handler behaves the same when all nonzero epochs are increased by the
+    /// same amount. It may behave differently if an epoch is 0, because that epoch is not
+    /// increased. Any other difference means that the protocol has declared its epoch fields
+    /// wrongly, so this method throws.
     [[nodiscard]] bool shifts(const Invocation& invocation, const Outcome& first);
 
  private:

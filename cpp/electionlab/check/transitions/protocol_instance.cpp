@@ -21,10 +21,9 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
     return actors;
 }
 
-// Returns the horizon, which is the maximum age of a timestamp that the checker tracks. The horizon
-// is also the constant value that all clocks show. The durations in the protocol's options limit
-// how long a timestamp can matter, so the default is 2 * (longest such duration) + (longest message
-// delay).
+// Returns the horizon. The checker tracks the age of a timestamp only up to the horizon, and all
+// clocks always show this value. The default is twice the longest duration in the protocol's
+// options, plus the longest message delay. Older timestamps no longer matter.
 Duration horizon_of(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {

@@ -1,4 +1,4 @@
-// The protocol instance that the checker explores, and the forms in which it stores node states and
+// The protocol instance that the checker explores, and the checker's types for node states and
 // messages.
 #pragma once
 

@@ -42,16 +42,17 @@ enum class InputKind : std::uint8_t {
     command,
 };
 
-/// An input to a node. Depending on `kind`, `what` is the id of a message, the index of a timer or
-/// the index of a client command.
+/// An input to a node. The field `what` holds a message id, a timer index or a client command
+/// index, depending on `kind`.
 struct Input {
     InputKind kind = InputKind::start;
     std::uint32_t what = 0;
-    /// Which outcome the handler's random draw has, from 0 to `Reaction::choices` - 1.
+    /// Selects the outcome of the handler's random draw. The value is from 0 to `Reaction::choices`
+    /// - 1.
     std::uint32_t choice = 0;
 };
 
-/// The search algorithms read these facts about a node's state. They are packed into one cache
+/// The facts that the search algorithms need about a node's state. The struct fits into one cache
 /// line.
 struct alignas(64) LocalInfo {
     NodeId node = no_node;
@@ -80,7 +81,7 @@ struct MessageInfo {
     std::uint64_t hash = 0;  ///< hash of the content, the sender and the receiver
 };
 
-/// A command that a client may give once, at any point in the run.
+/// A client command. The checker may issue it at any point in a run, but only once.
 struct GivenCommand {
     /// The node that receives the command. `no_node` stands for any node that acts as leader.
     NodeId node = no_node;
@@ -94,16 +95,16 @@ struct GivenCommand {
 /// does not advance the clocks. Instead it decreases all timestamps in node states and messages,
 /// which makes them older. A timestamp that reaches 0 stays at 0.
 ///
-/// This model is sound if a handler uses only the age of a timestamp, and treats all ages beyond
-/// the horizon alike. The checker verifies both conditions by rerunning each handler. The first
-/// rerun moves all clocks and timestamps forward. The second rerun moves the timestamps that are 0
-/// further into the past. If a result differs, `Rules::reads_clock` becomes true.
+/// This model is sound under two conditions. A handler must use only the age of a timestamp, and it
+/// must treat all ages beyond the horizon alike. The checker tests this by rerunning each handler
+/// twice. The first rerun moves all clocks and timestamps forward. The second rerun makes
+/// timestamps of 0 even older. If a result differs, `Rules::reads_clock` becomes true.
 struct Clocks {
     /// For each member and service, how far its clock advances in one tick.
     std::vector<Duration> step{};
     Duration longest_delay{};  ///< longest message delay, measured on the fastest clock
-    /// The constant value that all clocks show, which is also the maximum age of a timestamp. By
-    /// default it is derived from the protocol's options.
+    /// The maximum age of a timestamp. All clocks stay fixed at this value. By default it is
+    /// derived from the protocol's options.
     std::optional<Duration> horizon{};
     /// If true, the clocks advance and show the time since the start, instead of a constant value.
     bool since_start = false;
@@ -119,8 +120,8 @@ struct RulesRequest {
     std::vector<GivenCommand> commands{};
     /// Whether to run each handler twice on the same input, to check that it is deterministic.
     bool twice = false;
-    /// Whether to test if each handler behaves the same with higher epochs. The result is stored in
-    /// `Reaction::shifts`.
+    /// Whether to check that each handler behaves the same when all epochs are raised. The result
+    /// is stored in `Reaction::shifts`.
     bool shifts = false;
     /// The model of the nodes' clocks. If it is absent, all clocks stay at 0.
     std::optional<Clocks> clocks{};
@@ -202,11 +203,11 @@ class Rules {
     /// messages are shown as absolute times instead.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
-    /// Converts a message to a dictionary, so that a simulation can replay a run that the checker
-    /// found. The checker's clocks stand still but a simulation's clocks advance, so the timestamps
-    /// are converted. The simulation's clocks must have started at `clock_value()` and run for
-    /// `ticks` ticks. The dictionary gets the key "long_ago" if a timestamp was too old for the
-    /// checker to track, because its true value may then be earlier.
+    /// Converts a message to a dictionary, so that a simulation can replay the checker's run. The
+    /// timestamps are adjusted, because clocks stand still in the checker but advance in a
+    /// simulation. The simulation's clocks must have started at `clock_value()` and run for `ticks`
+    /// ticks. If a timestamp was too old for the checker to track, its true value may be earlier
+    /// than the result shows. In that case, the dictionary gets the key "long_ago".
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
     [[nodiscard]] virtual Duration clock_value() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;

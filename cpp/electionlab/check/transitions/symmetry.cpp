@@ -25,9 +25,8 @@ LocalState permuted(const ProtocolInstance& instance, LocalState node,
     }
     instance.protocol.rename(Part::memory, instance.memory(node), names);
     rename(node.owners, names);
-    // A node can have one timer for each peer, so move each such armed timer to the peer's new id.
-    // The protocol's `rename` does not do this, because timers are stored outside the protocol's
-    // own state.
+    // Some timers belong to a peer. Move them to the peer's new id if they are armed. The
+    // protocol's `rename` does not do this, because timers are stored outside the protocol's state.
     std::uint64_t armed = 0;
     for (std::size_t slot = 0; slot < instance.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {

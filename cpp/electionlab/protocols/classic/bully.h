@@ -126,10 +126,9 @@ struct Bully {
         /// The phase of the election that this node has started, or `idle` if it is not running
         /// one.
         Phase phase = Phase::idle;
-        /// The leader whose silence made this node start an election. If that leader turns out to
-        /// be alive and announces itself again, this field keeps its value until the leader's next
-        /// heartbeat. The node can thus recognise late ELECTION messages about the same silence,
-        /// and does not start another election for them.
+        /// The leader that this node suspected when it started an election. If that leader
+        /// announces itself again, the field stays set until the leader's next heartbeat. Until
+        /// then, late ELECTION messages that suspect the same leader do not start another election.
         NodeId missed = no_node;
         /// The nodes that have sent Join since the last heartbeat, in ascending order. The list is
         /// used only if the option `minimum_nodes` is above 1.

@@ -35,8 +35,8 @@ std::vector<NodeId> distances(const FloodMaxOptions& options, NodeId from, NodeI
     return distance;
 }
 
-/// Returns the number of columns in the grid, which the option `columns` sets. If the option is 0,
-/// returns the width of the smallest square grid that holds all nodes.
+/// Returns the number of columns in the grid. This is the option `columns`, unless that option is
+/// 0. In that case, it is the width of the smallest square grid that holds all nodes.
 NodeId grid_columns(const FloodMaxOptions& options, NodeId nodes) {
     NodeId columns = options.columns;
     if (columns == 0) {

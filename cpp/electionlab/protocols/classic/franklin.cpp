@@ -94,10 +94,10 @@ void Franklin::next_round(State& s, const Context& ctx, Effects& effects) {
     effects.send(s.memory.predecessor, Election{ctx.self, false});
 }
 
-// Compares the node's id with the ids of its nearest competitors on both sides of the ring.
-// Received ids wait in two queues, one per direction, and the oldest id of each queue is used. Does
-// nothing while a queue is empty. At most one pair of ids is ever waiting, so one call per received
-// message is enough.
+// Compares the node's id with the ids of its two nearest competitors, one on each side. Each side
+// has a queue of received ids. The function takes the oldest id from each queue, and does nothing
+// if either queue is empty. One call per received message is enough, because a message completes at
+// most one pair.
 void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     IdList& before = s.memory.from_predecessor;
     IdList& after = s.memory.from_successor;
@@ -120,10 +120,9 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     next_round(s, ctx, effects);
 }
 
-// Makes the node passive, which means that it has lost and only forwards messages. The node has two
-// queues of received ids, and it lost in the comparison with the first id of each queue. Any
-// further ids in the queues are meant for the next node that still competes, so this node forwards
-// them.
+// Makes the node passive. A passive node has lost the election and only forwards messages. The
+// first id in each of its two queues has just been compared. The node forwards the remaining ids,
+// because they are meant for the next node that still competes.
 void Franklin::become_passive(State& s, Effects& effects) {
     s.memory.part = RingPart::passive;
     for (const NodeId id : s.memory.from_predecessor.ids().subspan(1)) {

@@ -212,8 +212,8 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
             break;
         case Loop::announce:
         case Loop::ready: {
-            // Find the next lower node among those that answered Halt (`up`). These nodes are
-            // called in descending order.
+            // Find the next node to call. The nodes that answered Halt (`up`) are called in
+            // descending order of id.
             NodeId next = no_node;
             for (const NodeId node : s.memory.up) {
                 if ((to == no_node || node < to) && node > next) {
@@ -258,9 +258,9 @@ void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effe
             stop_loop(s, effects);
             return set_idle_timer(s, ctx, effects);
         case Loop::probe:
-            // The coordinator has answered, so it is alive. If its id is lower than this node's, it
-            // cannot have won an election, and leads only because it was configured as the initial
-            // leader. This node then starts an election to take over.
+            // The coordinator has answered, so it is alive. A coordinator with a lower id than this
+            // node cannot have won an election, so it must be the configured initial leader. In
+            // that case, this node starts an election to take over.
             if (s.memory.coordinator < ctx.self) {
                 effects.note(
                     "[challenges_coordinator] is higher than coordinator {coordinator:node}, which "
@@ -349,9 +349,8 @@ void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& e
     }
 }
 
-// Returns whether all members that have reached `status` agree with each other. The statuses are
-// reached in the order down, election, reorganization, normal. The function `same` decides whether
-// two members agree.
+// Returns whether all members whose status is at least `status` agree. The order of the statuses is
+// down < election < reorganization < normal. The function `same` compares two members.
 template <class Same>
 static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status status,
                   const Same& same) {
@@ -360,8 +359,7 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
         for (NodeId other = 1; m.status >= status && other <= nodes.members(); ++other) {
             const GarciaMolina::Memory& first = nodes.state(other).memory;
             if (other != node && first.status >= status) {
-                // Equality is transitive, so it is enough to compare each node with the first other
-                // node that has reached `status`.
+                // Equality is transitive, so one comparison per node is enough.
                 return same(m, first);
             }
         }
@@ -369,9 +367,9 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
     });
 }
 
-// These properties check Assertion 1 of Garcia-Molina's paper. It says that all nodes agree on who
-// the coordinator is and on the task that the coordinator has assigned. The assertion holds only
-// under the paper's assumptions, such as bounded delays.
+// These properties check Assertion 1 of Garcia-Molina's paper: all nodes agree on the coordinator
+// and on the task that it assigned. This holds only under the paper's assumptions (for example,
+// that delays are bounded).
 std::vector<Property<GarciaMolina>> GarciaMolina::properties() {
     using Nodes = AllNodes<GarciaMolina>;
     return {

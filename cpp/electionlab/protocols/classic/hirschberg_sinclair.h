@@ -71,7 +71,8 @@ struct HirschbergSinclair {
         RingPart part = RingPart::asleep;
         std::int64_t reach = 0;  ///< how many hops the current probes travel: 1, 2, 4, ...
         bool ok_before = false;  ///< whether the counterclockwise probe met no greater id
-        bool ok_after = false;   ///< whether the clockwise probe met no greater id
+        /// true if the clockwise probe returned without meeting a greater id
+        bool ok_after = false;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, reach, ok_before, ok_after, leader)
     };

@@ -47,13 +47,13 @@ struct IdRingOptions {
     /// Returns the ids in clockwise order, as set by the option `order` or `shuffle`. An empty list
     /// means that the ids ascend from 1.
     [[nodiscard]] const std::vector<NodeId>& clockwise() const;
-    /// Returns the index of `node` in `clockwise()`, which must not be empty.
+    /// Returns the index of `node` in the list `clockwise()`. The list must not be empty.
     [[nodiscard]] std::size_t position(NodeId node) const;
 
     /// The lookup tables that `prepare` builds. Each table stays empty unless the corresponding
     /// option is set.
     struct Tables {
-        std::vector<NodeId> shuffled{};  ///< the ids in the random order that `shuffle` seeds
+        std::vector<NodeId> shuffled{};  ///< the ids in random order, with `shuffle` as the seed
         std::vector<NodeId> position{};  ///< each node's index in `clockwise()`
         std::vector<bool> initiates{};   ///< for each node, whether it starts an election
     };

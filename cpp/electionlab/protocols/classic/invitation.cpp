@@ -236,10 +236,10 @@ void Invitation::check(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Decides what a coordinator does after it has searched for other coordinators. If it found only
-// coordinators with lower ids, it merges their groups with its own immediately. If it found one
-// with a higher id, it waits, so that the higher coordinator can start the merge and invite it. The
-// wait grows with the difference between the two ids.
+// Decides what this coordinator does after it has searched for other coordinators. If all of them
+// have lower ids, it merges their groups with its own immediately. Otherwise it waits for an
+// invitation from the coordinator with the highest id. The further its own id is below the highest
+// id, the longer it waits.
 void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.found.empty()) {
         stop_step(s, effects);
@@ -290,10 +290,9 @@ void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
 // coordinator for too long. The member normally asks the coordinator whether it is still in the
 // group.
 //
-// A node that has accepted an invitation but is still waiting for the coordinator's Ready message
-// does not ask, and forms a new group instead. The reason is that its acceptance may have arrived
-// too late. Ready would then never come, although the coordinator might still answer that the node
-// is a member.
+// A node that is still waiting for Ready does not ask, but forms a new group. It may have accepted
+// the invitation too late, and then Ready will never come. Asking would not reveal this, because
+// the coordinator might still call the node a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
         effects.note("[ready_times_out] times out waiting for READY from node {coordinator:node}",

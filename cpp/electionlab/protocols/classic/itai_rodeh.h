@@ -81,7 +81,7 @@ struct ItaiRodeh {
 
     // --- messages ---
     /// Carries the random id that a node drew in round `round`. The message travels around the ring
-    /// until it returns or a node with a greater id discards it.
+    /// and back to that node, unless a node with a greater id discards it.
     struct Election {
         std::int64_t round = 0;
         std::int64_t id = 0;

@@ -51,8 +51,8 @@ struct LeLann {
     struct Memory {
         NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         bool began = false;          ///< whether the node has sent its own id
-        /// The ids that the node has received so far. The node's own id is added only when it has
-        /// travelled around the whole ring.
+        /// The ids that the node has received so far. The node adds its own id only when that id
+        /// comes back around the ring.
         IdList collected;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, began, collected, leader)

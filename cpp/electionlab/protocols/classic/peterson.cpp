@@ -50,9 +50,8 @@ void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effe
         begin(s, ctx, effects);
     }
     // In Peterson's basic algorithm, a node wins when its own id returns to it. The other variants
-    // cannot use this rule, because there a losing id can also return to its owner. That is
-    // possible because a losing id may be forwarded one step beyond the node that holds the
-    // greatest id.
+    // cannot use this rule. They may forward a losing id one step past the node that holds the
+    // greatest id, so a losing id can also return to its owner.
     const bool returned_id_wins = ctx.options.variant == PetersonVariant::peterson;
     if (s.memory.leader == ctx.self) {
         effects.note("[leader_discards_id] is already the leader, so it discards id {id:node}",
@@ -119,11 +118,11 @@ void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects
     effects.send(s.memory.successor, Election{sent_id});
 }
 
-// Handles the second of the two messages of a phase. Call the nearest counterclockwise node that
-// still competes A, and the next such node B. The first message carried A's id. This message
-// carries B's id in Dolev, Klawe and Rodeh's variant, and the greater of the two ids in Peterson's.
-// The receiver adopts A's id if that id beats both B's id and its own. Otherwise the receiver drops
-// out.
+// Handles the second message of a phase. Let A and B be the next two competing nodes
+// counterclockwise, with A the nearer. The first message carried A's id. In Dolev, Klawe and
+// Rodeh's variant, this message carries B's id. In Peterson's variant, it carries the greater of
+// the two ids. The receiver adopts A's id if it is greater than both B's id and the receiver's id.
+// Otherwise the receiver drops out.
 void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     const NodeId neighbour = s.memory.neighbour_id;
     if (neighbour > s.memory.temporary_id && neighbour >= id) {

@@ -1,7 +1,7 @@
-// Two elections for a unidirectional ring, one by Peterson and one by Dolev, Klawe and Rodeh. Both
-// adapt Franklin's election. A node is active while it still competes. In each phase, an active
-// node learns the id of the previous active node. If that id is greater than the active ids on both
-// sides of it, the node adopts the id. Otherwise the node drops out.
+// Two elections for a unidirectional ring. One is by Peterson, and the other is by Dolev, Klawe and
+// Rodeh. Both adapt Franklin's election. The nodes that still compete are called active. In each
+// phase, an active node compares three ids: its own, and those of the two active nodes before it.
+// If the middle id is the greatest, the node adopts that id. Otherwise the node drops out.
 //
 // Source:      G. L. Peterson, "An O(n log n) Unidirectional Algorithm for the Circular Extrema
 //              Problem", ACM TOPLAS 4(4), 1982, pages 758-762; D. Dolev, M. Klawe and M. Rodeh, "An
@@ -47,9 +47,9 @@
 namespace electionlab {
 
 enum class PetersonVariant : std::uint8_t {
-    /// Peterson's basic algorithm. The second message of each phase carries the sender's current id
-    /// or the id of the previous competing node, whichever is greater. A node wins when its own id
-    /// returns to it.
+    /// Peterson's basic algorithm. A competing node sends two messages per phase. The second
+    /// message carries the greater of two ids: the node's current id, and the id of the previous
+    /// competing node. A node wins when its own id returns to it.
     peterson,
     /// Peterson's improved algorithm. Each phase has one message, so a node compares its id with
     /// that of one neighbour only.
@@ -77,7 +77,7 @@ struct Peterson {
     using Options = PetersonOptions;
 
     // --- messages ---
-    /// Carries an id to the next node on the ring that still competes.
+    /// Carries an id around the ring to the next node that is still competing.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)

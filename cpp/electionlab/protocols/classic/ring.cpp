@@ -165,10 +165,9 @@ void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_wait(ctx.members)));
 }
 
-// Chooses and announces the leader after the list of live nodes has circled the ring. The node with
-// the highest id on the list wins. The list normally stops at the node that started the election
-// (the initiator). If the list stops at another node, the initiator was skipped because it has
-// died, so the initiator is excluded.
+// Chooses and announces the leader after the list of live nodes has circled the ring. The highest
+// id on the list wins. The list normally returns to the node that started the election. If it stops
+// at another node, the starting node has died and cannot win.
 void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects& effects) {
     NodeId leader = ctx.self;
     for (const NodeId node : visited) {

@@ -71,8 +71,8 @@ struct RingOptions {
     }
 
     /// Returns how long a node waits for a new leader's first heartbeat. The wait can exceed
-    /// `leader_timeout`, because the winner learns of its victory only when the announcement has
-    /// travelled around the ring to it.
+    /// `leader_timeout`, because the winner does not know at once that it has won. The announcement
+    /// must first travel around the ring to the winner.
     [[nodiscard]] Duration first_heartbeat_timeout(NodeId members) const {
         return std::max(leader_timeout, ack_timeout * std::int64_t{members});
     }
@@ -134,9 +134,9 @@ struct Ring {
         /// The node to which the unacknowledged messages were last sent. This is the nearest
         /// successor that has not been skipped.
         NodeId target = no_node;
-        /// The sequence number of the next message. Numbers restart at 1 after a crash, so the node
-        /// may mistake an old Ack for the Ack of a new message, and fail to resend that message if
-        /// it was lost. This only delays the election, which then times out and starts again.
+        /// The sequence number of the next message. Numbers restart at 1 after a crash, so an old
+        /// Ack may match a new message. If the new message is lost, the node then does not resend
+        /// it. This only causes a delay, because the election times out and starts again.
         std::int64_t next_number = 1;
         std::vector<Unacknowledged> outbox;
         EL_FIELDS(Memory, leader, electing, target, next_number, outbox)

@@ -19,8 +19,8 @@ std::int64_t count(const List& list) {
     return static_cast<std::int64_t>(list.size());
 }
 
-// Updates `disk.entries` after the node has accepted a proposal at the log position `slot`.
-// `disk.entries` is a copy of `disk.accepted` without the ballots, which the log invariants read.
+// Updates `disk.entries` after the node accepts a proposal at log position `slot`. The log
+// invariants read `disk.entries`. It is a copy of `disk.accepted` without the ballots.
 void update_entries(MultiPaxos::Disk& disk, std::int64_t slot) {
     const auto entry = [&](std::int64_t index) {
         const auto& [ballot, value] = disk.accepted[slot_index(index)];
@@ -150,7 +150,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m,
 }
 
 // Counts a promise from the node `from`. For each log slot, the candidate keeps the reported
-// proposal with the highest ballot, because as leader it must propose that proposal's value again.
+// proposal that has the highest ballot. Once it leads, it must propose the same value again.
 void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepted>& accepted) {
     Memory& m = s.memory;
     // The promises are a set, so a duplicated message counts only once.
@@ -163,8 +163,8 @@ void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepte
     }
 }
 
-// A new leader proposes every value again that the acceptors reported in phase 1. In a log slot for
-// which no value was reported, it proposes a no-op ("Paxos Made Simple", section 3).
+// A new leader re-proposes the values that the acceptors reported in phase 1. It fills each gap in
+// the log with a no-op ("Paxos Made Simple", section 3).
 void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     m.role = Role::leader;
@@ -309,8 +309,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& 
         accepted.begin(), accepted.end(), [&](const Accepted& a) { return a.ballot != m.ballot; });
     const std::int64_t held = first_missing - accepted.begin();
     s.memory.chosen = std::max(s.memory.chosen, std::min(held, m.chosen));
-    // Acknowledge again each slot that this node has accepted but that the leader does not yet know
-    // to be chosen. The earlier acknowledgements may have been lost.
+    // Resend the acknowledgements, because the earlier ones may have been lost. Skip the slots that
+    // the leader already knows are chosen.
     for (std::int64_t slot = std::min(held, m.proposed); slot > 0 && slot > m.chosen; --slot) {
         effects.send(from, AcceptReply{m.ballot, slot});
     }
@@ -369,9 +369,9 @@ bool is_chosen(const AllNodes<MultiPaxos>& nodes, const Vote& vote) {
     return has_quorum(acceptors, nodes.members());
 }
 
-/// Returns whether two different values have ever been accepted in this log slot. Callers use this
-/// cheap test to avoid a slow search of all proposals that the acceptors have ever accepted. That
-/// search is needed only if the result is true, which is rare.
+/// Returns whether two different values have ever been accepted in this log slot. The test is
+/// cheap, and the result is rarely true. If it is false, callers can skip a slow search of all
+/// accepted proposals.
 bool disputed(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     const MultiPaxos::Value* seen = nullptr;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -413,8 +413,8 @@ bool one_value_in(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
 /// Checks that no slot has two different chosen values. A value counts as chosen if a majority
 /// accepted it or a node believes it to be chosen.
 bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
-    // Skip the check if the node that handled the event has accepted nothing, because such an event
-    // cannot violate this property.
+    // Skip the check if the node that handled the last event has accepted no value. That node
+    // cannot have caused a violation.
     if (nodes.every_member([&](NodeId node) { return nodes.state(node).disk.accepted.empty(); })) {
         return true;
     }

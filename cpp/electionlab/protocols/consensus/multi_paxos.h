@@ -121,15 +121,15 @@ struct MultiPaxos {
         std::int64_t chosen = 0;
         EL_FIELDS(Heartbeat, ballot, proposed, chosen)
     };
-    /// A follower's request that the leader resend the slots after slot number `held`. The follower
-    /// has accepted the first `held` slots in this ballot, but lacks the next one.
+    /// A follower asks the leader to resend slots. The follower has accepted the first `held` slots
+    /// in this ballot, and needs the slots after them.
     struct Missing {
         Ballot ballot;
         std::int64_t held = 0;
         EL_FIELDS(Missing, ballot, held)
     };
-    /// An acceptor's rejection of a message. The message's `ballot` was lower than the ballot that
-    /// the acceptor has `promised`.
+    /// An acceptor sends this to reject a message. `ballot` is the rejected message's ballot, and
+    /// `promised` is the higher ballot that the acceptor has promised.
     struct Nack {
         Ballot ballot;
         Ballot promised;

@@ -26,10 +26,9 @@ void PaxosOptions::validate(NodeId nodes) const {
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
     }
-    // Validate `prepare_quorum` and `accept_quorum` separately. `Quorum::validate` normally
-    // requires any two quorums to intersect, but Paxos does not need that within one phase, so
-    // `unsafe` is set to skip that test. Paxos only needs every prepare quorum to intersect every
-    // accept quorum, which is checked below.
+    // Validate `prepare_quorum` and `accept_quorum` separately. In Paxos, two quorums of the same
+    // phase need not intersect, so set `unsafe` to make `Quorum::validate` skip that test. Every
+    // prepare quorum must still intersect every accept quorum. The code after the loop checks this.
     for (const auto& [quorum, name] : {std::pair{&prepare_quorum, "prepare_quorum"},
                                        std::pair{&accept_quorum, "accept_quorum"}}) {
         Quorum alone = *quorum;
@@ -61,8 +60,8 @@ About Paxos::about() {
             .epoch_word = "ballot"};
 }
 
-// If the run has an initial leader, every node starts as if that leader's value had been chosen in
-// round 1 and the node had already learned this.
+// If the run has an initial leader, every node starts as if it had learned that round 1 chose this
+// leader's value.
 void Paxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         const Ballot first{1, ctx.initial_leader};
@@ -112,9 +111,9 @@ void Paxos::on_message(State& s, const Context& ctx, NodeId from, const Message&
 
 // --- proposer ------------------------------------------------------------------------------------
 
-// Phase 1a. The proposer picks a ballot higher than any that it has seen. Acting as an acceptor, it
-// promises that ballot and writes the promise to its disk, so that it cannot reuse the ballot after
-// a restart.
+// Phase 1a. The proposer picks a ballot higher than any that it has seen. It is also an acceptor,
+// so it makes the first promise itself. It writes this promise to disk, so that it cannot reuse the
+// ballot after a restart.
 void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     if (s.disk.chosen.made()) {
         return;
@@ -135,8 +134,9 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The proposer receives a promise (phase 1b). Of the accepted proposals that the promises report,
-// it keeps the one with the highest ballot, because it must propose that proposal's value.
+// The proposer receives a promise (phase 1b). A promise may report an accepted proposal. The
+// proposer keeps the reported proposal with the highest ballot, because it must propose the same
+// value.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.phase != Phase::preparing || m.ballot != s.memory.ballot) {
         effects.note("[ignores_promise] ignores a promise that it no longer needs");
@@ -194,7 +194,8 @@ void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& eff
 
 // --- acceptor ------------------------------------------------------------------------------------
 
-// Phase 1b. An acceptor promises the ballot unless it has promised a higher one.
+// Phase 1b. An acceptor promises to accept no lower ballot, unless it has already made a promise
+// for a higher ballot.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects) {
     if (s.disk.chosen.made()) {
         return effects.send(from, Chosen{s.disk.chosen});
@@ -309,9 +310,9 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
 // --- view, invariants and properties -------------------------------------------------------------
 
 // Returns the node's role, leader and epoch. By default, each node proposes its own id, so the
-// chosen value is the id of the leader. The epoch is the highest ballot that the node has promised
-// or knows to be chosen. It stops changing once the node has learned the chosen value, because the
-// node then makes no more promises.
+// chosen value is the leader's id. The epoch is the higher of two ballots: the promised ballot and
+// the ballot of the chosen value. A node makes no more promises after it learns the chosen value,
+// so its epoch then stays fixed.
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {

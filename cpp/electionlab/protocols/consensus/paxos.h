@@ -108,7 +108,7 @@ struct Paxos {
     };
 
     // --- messages (section 2.2) ---
-    /// Phase 1a: a proposer asks the acceptors to promise its ballot.
+    /// Phase 1a: a proposer asks the acceptors to promise that they will accept no lower ballot.
     struct Prepare {
         Ballot ballot;
         EL_FIELDS(Prepare, ballot)

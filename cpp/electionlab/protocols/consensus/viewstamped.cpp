@@ -39,9 +39,9 @@ About Viewstamped::about() {
             .epoch_word = "view"};
 }
 
-// The nodes start in view 1 without exchanging any message, because they all know that node 1 is
-// its primary. If the run has an initial leader, they start in the first view in which that leader
-// is the primary.
+// The nodes start in view 1 and need no messages, because they all know that node 1 is the primary
+// of view 1. If the run has an initial leader, they instead start in the first view that has this
+// leader as its primary.
 void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
     set_view(s, ctx, ctx.initial_leader != no_node ? ctx.initial_leader : 1, effects);
     enter_normal_status(s, ctx, effects);
@@ -108,10 +108,10 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
     advance_commit(s, ctx, effects);
 }
 
-// Returns whether this backup should process a message from a primary. If so, the backup also
-// restarts its primary timeout. A message from an older view is ignored. If the message is from a
-// view that the backup has not entered yet, the backup asks the sender for that view's state
-// ("Viewstamped Replication Revisited", section 5.2).
+// Returns whether this backup should process a message from a primary. If so, the backup restarts
+// its timeout for hearing from the primary. The backup ignores a message from an older view. If it
+// has not entered the message's view yet, it asks the sender for that view's state ("Viewstamped
+// Replication Revisited", section 5.2).
 bool Viewstamped::accept_from_primary(State& s, const Context& ctx, NodeId from, Epoch view,
                                       Effects& effects) {
     Memory& m = s.memory;
@@ -261,10 +261,10 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const DoViewChan
     }
 }
 
-// View change, step 3. The new primary collects the logs of a majority, and adopts the log with the
-// highest `last_normal` (the last view in which its sender operated normally). Among such logs, it
-// takes the longest. The adopted log contains every committed operation, because each committed
-// operation is stored by a majority, and any two majorities overlap.
+// View change, step 3. The new primary collects logs from a majority. Each log comes with
+// `last_normal`, the last view in which its sender operated normally. The primary adopts the log
+// with the highest `last_normal`. If there is a tie, the longest log wins. The adopted log contains
+// every committed operation, because a majority stores each one, and any two majorities overlap.
 void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId from,
                                         const DoViewChange& report, Effects& effects) {
     Memory& m = s.memory;

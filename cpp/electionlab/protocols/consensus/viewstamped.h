@@ -173,8 +173,8 @@ struct Viewstamped {
         Epoch last_normal = 0;
         Log log;
         std::int64_t committed = 0;
-        /// While the node is the primary, this holds the number of operations that each node has
-        /// acknowledged, starting with node 1.
+        /// The number of operations that each node has acknowledged. Index 0 is node 1. Only the
+        /// primary uses this field.
         std::vector<std::int64_t> prepared;
         Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
         bool reported = false;  ///< whether this node has sent DoViewChange for this view

@@ -9,9 +9,9 @@ namespace electionlab {
 
 namespace {
 
-// Returns an iterator to the entry of `node` in a list that is sorted by node id, or to the place
-// where that entry belongs. If the list has an entry for every node, the entry is at index `node -
-// 1`, so that index is tried before the binary search.
+// Returns an iterator to the entry for `node`, or to the place where it would be inserted. The list
+// must be sorted by node id. Index `node - 1` is tried before the binary search, because the entry
+// is there if no node is missing.
 template <class Entries>
 auto place_of(Entries& entries, NodeId node) {
     if (node <= entries.size() && entries[node - 1].node == node) {
@@ -370,9 +370,9 @@ void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
 }
 
-// Handles the vote of a node that is already following or leading. The receiver accepts a leader
-// once a quorum names that leader and the leader itself confirms that it leads. The receiver's own
-// election round does not have to match.
+// Handles a vote from a node that is already following or leading. The receiver accepts a leader
+// once a quorum has voted for it and the leader has confirmed that it leads. The votes may come
+// from a different election round than the receiver's.
 void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
                       Effects& effects) {
     const Ballot ballot{from, m.vote, m.round, m.state};
@@ -432,8 +432,8 @@ void Zab::follow(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::read, ctx.options.init_time());
 }
 
-// Returns whether the sender is this node's leader. A follower is connected only to its leader, so
-// this node answers any other sender with Closed, which stands for a refused connection.
+// Returns whether the sender is this node's leader. If not, replies with Closed, which models a
+// refused connection. A follower is connected only to its leader.
 bool Zab::is_from_leader(const State& s, NodeId from, Effects& effects) {
     if (s.memory.peer == Peer::following && s.memory.decided.leader == from) {
         return true;
@@ -506,9 +506,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
                      m.epoch);
         s.memory.stage = Stage::broadcast;
         if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
-            // Store the new epoch in the vote that won the election. The node sends this vote to
-            // any peer that is looking for a leader, and that peer joins only if the leader and its
-            // followers report the same epoch.
+            // Store the new epoch in the winning vote. The node sends this vote to peers that are
+            // looking for a leader. A peer joins only if the leader and its followers report the
+            // same epoch.
             s.memory.decided.peer_epoch = m.epoch;
         }
     }
@@ -597,9 +597,8 @@ auto Zab::learner(State& s, NodeId node) -> Learner* {
     return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
 }
 
-// Returns the state that the leader keeps about the follower `from`. Returns null if the follower
-// is not connected to this node, and then also sends it Closed. Also returns null if the follower's
-// message is from another `epoch` than the leader's.
+// Returns the leader's record of the follower `from`. If the follower is not connected to this
+// node, sends it Closed and returns null. Also returns null if `epoch` is not the leader's epoch.
 auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
     Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
     if (found == nullptr) {
@@ -608,8 +607,8 @@ auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Le
     return found != nullptr && epoch == s.memory.epoch ? found : nullptr;
 }
 
-// The leader collects the last accepted epoch from a quorum of nodes, including itself. It then
-// chooses a new epoch that is higher than all of those epochs.
+// The leader waits until a quorum (including itself) has reported. Each node reports the last epoch
+// that it accepted. The leader then chooses a new epoch that is higher than all reported epochs.
 void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects) {
     if (s.memory.peer != Peer::leading) {
         effects.send(from, Closed{});
@@ -706,8 +705,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& e
         l->stage = Stage::synchronised;
         send_next_step(s, *l, effects);
     } else {
-        // The learner was already synchronised, so this ACK answers UPTODATE and ends the
-        // handshake.
+        // The follower is already synchronised, so this ACK is its reply to UPTODATE. The handshake
+        // is now complete.
         l->stage = Stage::broadcast;
     }
 }
@@ -734,8 +733,8 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Sends a follower (a "learner" in ZooKeeper) the next message of its handshake with the leader. If
-// that message belongs to a phase that the leader has not reached yet, nothing is sent.
+// Sends the leader's next handshake message to a follower (a "learner" in ZooKeeper). Sends nothing
+// if the leader has not yet reached the phase to which that message belongs.
 void Zab::send_next_step(const State& s, Learner& l, Effects& effects) {
     l.waited = false;
     const Epoch epoch = s.memory.epoch;

@@ -193,9 +193,9 @@ struct Zab {
     /// A follower accepts the new epoch, and reports its current epoch and last zxid.
     struct AckEpoch {
         Epoch epoch = 0;
-        /// Whether this message counts towards the leader's quorum. A follower must not help two
-        /// leaders to establish the same epoch, so the flag is false if the follower had already
-        /// accepted this epoch before.
+        /// Whether this message counts towards the leader's quorum. It is false if the follower had
+        /// already accepted this epoch. Otherwise one follower could help two leaders to establish
+        /// the same epoch.
         bool counts = false;
         Epoch current_epoch = 0;
         Zxid zxid;
@@ -283,9 +283,8 @@ struct Zab {
         Peer state = Peer::looking;
         EL_FIELDS(Ballot, node, vote, round, state)
     };
-    /// A collection that holds the latest vote (`Ballot`) received from each node, sorted by node
-    /// id. It caches the number of agreeing ballots, so that counting one more vote takes no longer
-    /// in a larger cluster.
+    /// Holds each node's latest vote (`Ballot`), sorted by node id. The class caches how many votes
+    /// agree, so the time to count a new vote does not grow with the cluster size.
     class Ballots {
      public:
         using value_type = Ballot;
@@ -325,8 +324,8 @@ struct Zab {
         /// The last step of the handshake that the learner has answered, or `gone` if its
         /// connection is closed.
         Stage stage = Stage::connecting;
-        /// The tick by which the leader must hear from the learner again. After that tick, the
-        /// leader closes the connection.
+        /// A tick number. The leader closes the connection after this tick, unless it hears from
+        /// the learner again.
         std::int64_t deadline = 0;
         bool accepted = false;      ///< whether the learner's ACKEPOCH counts towards the quorum
         bool acknowledged = false;  ///< whether the learner's ACK counts towards the quorum
@@ -351,8 +350,8 @@ struct Zab {
         /// True while a quorum agrees with this node's vote, but the node still waits briefly in
         /// case a better vote arrives.
         bool finalizing = false;
-        std::int64_t repeated = 0;  ///< how often the node has resent its vote in this round
-        // The remaining fields are used once the election is decided.
+        std::int64_t repeated = 0;  ///< how many times the node has resent its vote in this round
+        // This field and the following ones are used after the election is decided.
         Vote decided;
         Epoch decided_round = 0;
         Epoch epoch = 0;  ///< the new epoch, once known

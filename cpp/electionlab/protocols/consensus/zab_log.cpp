@@ -11,10 +11,9 @@ bool is_synchronised(Zab::Stage stage) {
     return stage == Zab::Stage::synchronised || stage == Zab::Stage::broadcast;
 }
 
-// Appends the transactions of `sent` that the history does not have yet, and returns whether there
-// were any. `after` is the number of transactions that precede `sent` in the leader's history. If
-// this node has fewer than `after` transactions, nothing is appended, because that would leave a
-// gap.
+// Appends the new transactions in `sent` to this node's history. Returns whether it appended any.
+// In the leader's history, `sent` follows the first `after` transactions. If this node has fewer
+// than `after`, it appends nothing, to avoid a gap.
 bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transaction>& sent) {
     const std::int64_t held = disk.history.last_index();
     if (after > held || after <= held - std::ssize(sent)) {
@@ -46,10 +45,9 @@ bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
 // --- synchronisation ---
 
 // Builds the NEWLEADER message that brings a follower up to date. The leader knows only the id
-// (zxid) of the follower's last transaction. If the leader has transactions from the same epoch as
-// that zxid, the two histories agree up to their last common transaction, and the leader sends only
-// the rest. Otherwise the leader cannot tell where the histories diverge, so it sends its whole
-// history.
+// (zxid) of the follower's last transaction. If the leader has transactions from that zxid's epoch,
+// it can tell where the two histories diverge, and sends only what follows. Otherwise it sends its
+// whole history.
 auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     const auto& history = s.disk.history;
     const std::int64_t index =
@@ -62,9 +60,9 @@ auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
     return {s.memory.epoch, s.disk.last_zxid, sync, keep, history.after(keep)};
 }
 
-// Updates the follower's history from the leader's NEWLEADER message. If the follower is already in
-// the message's epoch, the message may be an old one, and the follower may have acknowledged more
-// transactions since it was sent. So in that case the follower does not truncate its history.
+// Updates the follower's history from the leader's NEWLEADER message. The follower does not
+// truncate its history if it is already in the message's epoch. The message may then be stale, and
+// truncating could remove acknowledged transactions.
 void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
     if (s.disk.current_epoch != m.epoch) {
         if (m.sync == Sync::trunc) {

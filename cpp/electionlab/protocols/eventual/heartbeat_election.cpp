@@ -46,9 +46,9 @@ void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effect
 void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
                                  Effects& effects) {
     if (timer == Timer::beat) {
-        // Choose the leader again before sending the heartbeat. A node starts as a follower of the
-        // configured initial leader, even if the node's own id is preferred. This call lets such a
-        // node take over at its first heartbeat.
+        // Choose the leader again before sending the heartbeat. Every node first follows the
+        // configured initial leader. If this node has a better id than that leader, this call lets
+        // it take over at its first heartbeat.
         choose_leader(s, ctx);
         effects.broadcast(Heartbeat{s.memory.beats});
         return schedule_heartbeat(s, ctx, effects);
@@ -95,9 +95,8 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
         }
     }
     choose_leader(s, ctx);
-    // `known` is the configured initial leader. This node starts as a follower of `known` even if
-    // its own id is preferred over `known`. In that case, the node takes over when it sends its
-    // first heartbeat.
+    // Start by following the configured initial leader (`known`), even if this node ranks higher. A
+    // higher-ranking node takes over when it sends its first heartbeat.
     if (known != no_node && is_better(ctx.options, ctx.self, known)) {
         s.memory.leader = known;
     }
@@ -109,9 +108,9 @@ void HeartbeatElection::schedule_heartbeat(State& s, const Context& ctx, Effects
     const Duration interval = ctx.options.heartbeat_interval;
     NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
     // Heartbeat number i is due at time i * `interval`. If the timer keeps firing early, the
-    // numbers run ahead of the clock, and the next heartbeat is due only after a long silence. The
-    // `fixed` and `phi` detectors ignore heartbeat numbers. So with these detectors, the node
-    // avoids the silence by recomputing the next number from its clock.
+    // heartbeat numbers get ahead of the clock. The node would then wait a long time for its next
+    // heartbeat. To avoid this wait, it recomputes the number from its clock. It does so only for
+    // the `fixed` and `phi` detectors, because they ignore heartbeat numbers.
     const DetectorKind kind = ctx.options.detector;
     if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
         next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);

@@ -30,7 +30,7 @@ namespace electionlab {
 
 enum class Preference : std::uint8_t { lowest, highest };
 
-/// What a node does if it suspects so many nodes that the remaining ones are not a majority.
+/// What a node does if the nodes that it trusts are not a majority.
 enum class PartitionHandling : std::uint8_t {
     ignore,          ///< the node carries on, so each side of a partition has its own leader
     pause_minority,  ///< the node neither leads nor follows until it trusts a majority

@@ -92,10 +92,9 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
     }
 }
 
-// Handles an accusation, which says that this node's heartbeat was late. A node that steps down
-// voluntarily stops its heartbeats, so its peers accuse it although it has not failed. To recognise
-// such accusations, the node increments `phase` when it steps down, and ignores any accusation that
-// names an earlier phase.
+// Handles an accusation, which says that this node's heartbeat was late. The node ignores
+// accusations from an earlier `phase`. It increments `phase` whenever it steps down voluntarily. It
+// then stops its heartbeats, so its peers accuse it although it has not failed.
 void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
     if (m.phase != s.memory.phase) {
         effects.note(
@@ -124,8 +123,8 @@ std::pair<std::int64_t, NodeId> Omega::rank_of(const State& s, const Context& ct
     return {node == ctx.self ? s.disk.accusations : s.memory.peers.at(node - 1).accusations, node};
 }
 
-// Chooses the leader from among this node and the peers that it has heard from recently. The node
-// that has been accused of slowness least often wins, and the lowest id breaks ties.
+// Chooses the leader. The candidates are this node and the peers that it has heard from recently.
+// The candidate with the fewest accusations wins, and the lowest id breaks ties.
 void Omega::update_leader(State& s, const Context& ctx, Effects& effects) {
     auto [least, best] = rank_of(s, ctx, ctx.self);
     for (NodeId node = 1; node <= ctx.members; ++node) {

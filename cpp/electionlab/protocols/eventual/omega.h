@@ -62,22 +62,22 @@ struct Omega {
     /// The leader's heartbeat. A node that believes it is the leader sends this message to all
     /// other nodes once per heartbeat interval.
     struct Alive {
-        /// How often other nodes have accused the sender of being slow.
+        /// How many times other nodes have accused the sender of being slow.
         std::int64_t accusations = 0;
-        std::int64_t phase = 0;  ///< how often the sender has stepped down voluntarily
+        std::int64_t phase = 0;  ///< how many times the sender has stepped down voluntarily
         EL_FIELDS(Alive, accusations, phase)
     };
     /// Accuses the receiver of being slow. A node sends this message when it times out waiting for
     /// the receiver's ALIVE heartbeat.
     struct Accusation {
-        /// How often the accused node had stepped down voluntarily when it sent its last heartbeat
-        /// to the accuser. If the accused node has stepped down again since then, its silence was
-        /// intentional, so it ignores the accusation.
+        /// The `phase` in the last heartbeat from the accused node. A node's phase counts how many
+        /// times it has stepped down voluntarily. The accused node ignores an accusation with an
+        /// old phase, because its silence was intentional.
         std::int64_t phase = 0;
         EL_FIELDS(Accusation, phase)
     };
-    /// Corrects the receiver's count of the accusations against it. A node sends this message if
-    /// the receiver's ALIVE heartbeat reported a lower count than the node already knew.
+    /// Tells the receiver how many times it has been accused. A node sends this message if the
+    /// receiver reported too few accusations in its ALIVE heartbeat.
     struct Reminder {
         std::int64_t accusations = 0;
         EL_FIELDS(Reminder, accusations)
@@ -86,15 +86,15 @@ struct Omega {
 
     // --- state ---
     struct Disk {
-        /// How often other nodes have accused this node of being slow. Each restart also counts as
-        /// one accusation.
+        /// How many times other nodes have accused this node of being slow. Each restart also
+        /// counts as one accusation.
         std::int64_t accusations = 0;
         EL_FIELDS(Disk, accusations)
     };
     struct Peer {
         std::int64_t accusations = 0;  ///< the highest accusation count that the peer has reported
         std::int64_t phase = 0;
-        std::int64_t expiries = 0;  ///< how often the timeout for this peer has expired
+        std::int64_t expiries = 0;  ///< how many times the timeout for this peer has expired
         bool active = false;  ///< whether the peer's last ALIVE arrived less than a timeout ago
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };

@@ -114,9 +114,9 @@ void Swim::on_message(State& s, const Context& ctx, NodeId from, const Message& 
                     apply_update(s, ctx, news, effects);
                 }
             }
-            // In a run with an initial leader, all nodes with lower ids start out marked as dead,
-            // even in their own membership lists. Such a node announces that it is alive when it
-            // receives its first message.
+            // This node may start out marked as dead, even in its own membership list. That happens
+            // if its id is lower than the initial leader's. The node then announces that it is
+            // alive when it receives its first message.
             if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
                 refute(s, ctx, {ctx.self, Status::dead, s.disk.incarnation}, effects);
             }
@@ -252,8 +252,8 @@ void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& eff
     if (news.status == Status::alive) {
         return;
     }
-    // The update is about an older incarnation, so this node has already refuted it. The sender
-    // must have missed the refutation, perhaps during a partition, so gossip the refutation again.
+    // If the update is about an older incarnation, this node has already refuted it. Gossip the
+    // refutation again, because the sender must have missed it.
     if (news.incarnation < s.disk.incarnation) {
         return queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     }
@@ -306,9 +306,9 @@ void Swim::choose_leader(State& s, const Context& ctx) {
             s.memory.leader = node;
         }
     }
-    // In a run with an initial leader, all nodes with lower ids start out marked as dead, even in
-    // their own membership lists. Such a node must not choose itself until it has announced that it
-    // is alive, so it follows the lowest member that is not dead.
+    // If a run has an initial leader, every node with a lower id starts out marked as dead, even in
+    // its own membership list. A node that is marked as dead must not choose itself. Until it
+    // announces that it is alive, it follows the lowest member that is not dead.
     if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
         for (NodeId node = 1; node <= ctx.members; ++node) {
             if (s.memory.members.at(node - 1).status != Status::dead) {
@@ -332,10 +332,9 @@ constexpr std::array<Invariant<Swim>, 1> Swim::invariants() {
 }
 
 std::vector<Property<Swim>> Swim::properties() {
-    // This property checks that no node knows a higher incarnation number for a peer than the peer
-    // itself has. A peer never lowers its own number (see `invariants`), so an event can violate
-    // the property only at the node that handled the event. Therefore only that node's membership
-    // list is checked.
+    // No node may record a higher incarnation number for a peer than the peer's own number. The
+    // check looks only at the node that handled the last event. The other nodes' records stay
+    // valid, because a peer never lowers its own number (see `invariants`).
     return {{"incarnations_are_raised_by_their_owner_only", [](const AllNodes<Swim>& nodes) {
                  return nodes.every_member([&](NodeId node) {
                      const std::vector<Member>& known = nodes.state(node).memory.members;

@@ -92,8 +92,9 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Update, member, status, incarnation)
     };
-    /// Returns whether the update `news` overrides what is known about a member, which is the
-    /// status `known` in incarnation `incarnation` (SWIM paper, section 4.2).
+    /// Returns whether `news` overrides the current information about a member (SWIM paper, section
+    /// 4.2). `known` is the member's current status, and `incarnation` is its current incarnation
+    /// number.
     static bool overrides(const Update& news, Status known, std::int64_t incarnation);
 
     // --- messages ---
@@ -133,8 +134,8 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Member, status, incarnation)
     };
-    /// A membership update that is still being gossiped. `sent` counts how often this node has sent
-    /// the update.
+    /// A membership update that is still being gossiped. `sent` counts how many times this node has
+    /// sent the update.
     struct Rumour {
         Update update;
         std::uint32_t sent = 0;
@@ -149,7 +150,7 @@ struct Swim {
         std::int64_t probe = 0;     ///< the sequence number of the current probe
         /// The target of the current probe, or `no_node` once the target has answered.
         NodeId target = no_node;
-        /// The seed of this node's random choices, which is derived from the time of the node's
+        /// The seed for this node's random choices. The seed is derived from the time of the node's
         /// first probe.
         std::int64_t key = 0;
         std::int64_t draws = 0;
@@ -177,8 +178,8 @@ struct Swim {
     static constexpr std::array<Invariant<Swim>, 1> invariants();
     static std::vector<Property<Swim>> properties();
 
-    /// Returns how often each update is sent. For n members, this is the option `retransmissions`
-    /// times ceil(log2(n + 1)).
+    /// Returns how many times each update is sent. For n members, this is `retransmissions` *
+    /// ceil(log2(n + 1)).
     static std::uint32_t sends_per_update(const Options& options, NodeId members);
 
  private:

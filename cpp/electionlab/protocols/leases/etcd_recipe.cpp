@@ -142,9 +142,9 @@ void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
         set_expiry(s, ctx, effects);
         return;
     }
-    // Request numbers must stay unique across restarts, so their high bits are the counter
-    // `process`, which grows at every restart. A lost disk would reset the counter, so the counter
-    // is also raised to at least the current time in milliseconds.
+    // Increase `process` at every restart. It forms the high bits of each request number, so
+    // request numbers stay unique. A lost disk would reset `process`, so use the current time in
+    // milliseconds as a minimum.
     s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
     effects.persist();
     campaign(s, ctx, Step::granting, effects);
@@ -354,9 +354,9 @@ void EtcdRecipe::begin_session(State& s, const Context& ctx, kv::LeaseId lease, 
     set_session_timers(s, ctx, effects);
 }
 
-// Sets the timers for the next keep-alive and for the end of the session. etcd's client notices
-// that either is due only when it polls, so each timer is rounded up to the next poll. The session
-// ends only at a poll that is strictly after its deadline.
+// Sets the timers for the next keep-alive and for the end of the session. etcd's client checks both
+// times by polling, so each timer is rounded up to the next poll. The session ends at the first
+// poll strictly after the session's deadline.
 void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effects) {
     const Member& m = s.memory.member;
     const auto wait = [&](Duration poll, Instant at) {
@@ -508,9 +508,9 @@ void EtcdRecipe::cancel_campaign(State& s, Effects& effects) {
 
 // --- a member: observing the leader -------------------------------------------------------------
 
-// Keeps track of who leads. If the member is not watching for a change of leader yet, it asks etcd
-// for the oldest key, whose owner is the leader. Otherwise the member registers its watch again, in
-// case the watch was lost.
+// Keeps track of the leader. If the member has no watch yet, it asks etcd for the oldest key,
+// because the leader owns that key. Otherwise the member registers its watch again, in case the
+// watch was lost.
 void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {

@@ -126,8 +126,8 @@ struct EtcdRecipe {
     struct Member {
         Step step = Step::granting;
         kv::LeaseId lease = kv::no_lease;
-        /// The local time at which the session began. The member's periodic checks for keep-alives
-        /// and for expiry are timed from this moment.
+        /// The local time at which the session began. From this time on, the member checks at fixed
+        /// intervals whether a keep-alive is due and whether the session has expired.
         Instant session_from;
         Instant next_keep_alive;
         /// The local time at which the session ends, unless a keep-alive is answered before then.
@@ -143,8 +143,8 @@ struct EtcdRecipe {
         /// Identifies the latest request of the member's election campaign, so that replies to
         /// older requests can be ignored.
         std::int64_t campaign = 0;
-        /// Identifies the pending request that reads who the leader is. The value is 0 while the
-        /// member is watching for a change of leader instead.
+        /// The id of the pending request that asks who the leader is. It is 0 while the member is
+        /// watching for a change of leader.
         std::int64_t observe = 0;
         /// The key that the member watches to learn of a change of leader. Normally this is the
         /// leader's key. If there is no leader, the member watches the election's whole key prefix.

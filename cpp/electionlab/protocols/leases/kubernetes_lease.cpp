@@ -21,10 +21,9 @@ bool is_leader(const K::State& s, const K::Context& ctx) {
            s.memory.observed.process == (ctx.options.stable_identity ? 0 : s.disk.process);
 }
 
-// Returns whether the lease that this member last saw is still valid. The validity is judged at the
-// time `tried_at`, when the member began its current attempt to acquire or renew the lease.
-// client-go compares monotonic clock readings, so a jump of the wall clock does not affect the
-// result.
+// Returns whether the lease that this member last saw was still valid at `tried_at`. That is the
+// start of the member's current attempt to acquire or renew the lease. client-go uses the monotonic
+// clock, so a jump of the wall clock does not affect the result.
 bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     const Duration lease = ctx.options.mutations.has(KubernetesMutation::own_lease_duration)
                                ? ctx.options.lease_duration
@@ -220,8 +219,8 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
-        // The Cancel command has arrived while the member is already releasing the lease. After a
-        // release, the election loop restarts only if `acts` is still set, so clear `acts`.
+        // Cancel arrived while the member was already releasing the lease. Clear `acts`, so that
+        // the election loop does not restart after the release.
         s.memory.acts = false;
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("[cancels_elector] has done its work and cancels its elector");

@@ -140,8 +140,8 @@ struct KubernetesLease {
     using Message = std::variant<Get, GetReply, Create, Update, WriteReply>;
 
     // --- commands ---
-    /// Tells a member to stop its election loop, as a Go program does by cancelling the context
-    /// when its work is done.
+    /// Tells a member to stop its election loop. This models a Go program that cancels its context
+    /// after finishing its work.
     struct Cancel {
         EL_FIELDS(Cancel)
     };
@@ -163,8 +163,8 @@ struct KubernetesLease {
         /// this field.
         std::int64_t resource_version = 0;
         Record record;  ///< The stored lease record. Only the API server uses this field.
-        /// A number that increases at every start of a member. The number is part of the member's
-        /// identity as a lease holder.
+        /// A member increases this number each time it starts. A lease holder is identified by its
+        /// node id and this number.
         std::int64_t process = 0;
         EL_FIELDS(Disk, exists, resource_version, record, process)
     };

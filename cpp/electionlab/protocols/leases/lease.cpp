@@ -116,9 +116,8 @@ void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
             "just renewed its lease",
             s.disk.holder);
         grant(s, ctx, s.disk.holder, effects);
-        // The manager ignores a Release message that is older than the holder's last lease request
-        // (Ask). The crash has erased the time of that request, so the manager ignores every
-        // Release until the holder sends a new request.
+        // Ignore every Release until the holder sends a new lease request (Ask). A Release is valid
+        // only if it is not older than the last Ask, and the crash has erased the time of that Ask.
         s.memory.asked_at = Instant::never();
     }
 }
@@ -184,9 +183,8 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
     effects.send(from, Answer{m.asked_at, s.memory.holder, s.disk.token});
 }
 
-// Handles a Release message by freeing the lease. But a holder may send Release, crash, forget the
-// release and renew the lease, all before the Release arrives. That holder acts as leader again, so
-// the manager ignores a Release that was sent before the holder's latest renewal.
+// Frees the lease, unless the holder renewed it after sending this Release. That can happen if the
+// holder crashes and forgets that it released the lease.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.released_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {

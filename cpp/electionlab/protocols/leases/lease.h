@@ -121,7 +121,7 @@ struct Lease {
         NodeId holder = no_node;  ///< the lease holder, as far as this node knows
         Epoch token = 0;          ///< The highest fencing token that this member has seen.
         Instant until;            ///< the local time at which `holder`'s lease is considered over
-        /// A member ignores the answers to any requests that it sent before this local time.
+        /// A local time. The member ignores an answer if it sent the request before this time.
         Instant since;
         /// Whether the manager has restarted and is waiting for any old lease to expire.
         bool waits = false;

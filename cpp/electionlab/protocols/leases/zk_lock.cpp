@@ -144,11 +144,11 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    // In a run with an initial leader, every member starts with an open session, so compute the id
-    // that `start_service` gives this member's session. A session's id is the number of the
-    // transaction that created it. Transaction 2 creates the leader's session, and transaction 3
-    // creates the lock. The following transactions create the other members' sessions in order of
-    // node id.
+    // Compute the session id that `start_service` gives this member. (In a run with an initial
+    // leader, every member starts with an open session.) A session's id is the number of the
+    // transaction that created the session. Transaction 2 creates the leader's session, and
+    // transaction 3 creates the lock. Transactions 4, 5 and so on create the other members'
+    // sessions, in order of node id.
     const bool leads = ctx.self == ctx.initial_leader;
     const SessionId session =
         leads ? 2 : 3 + (ctx.self < ctx.initial_leader ? ctx.self : ctx.self - 1);

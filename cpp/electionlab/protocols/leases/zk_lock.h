@@ -113,7 +113,7 @@ struct ZkLock {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;  ///< how often this member has started
+        std::int64_t starts = 0;  ///< the number of times that this member has started
         /// The durable state of the coordination service. Members do not use it.
         coordination::Database service;
         EL_FIELDS(Disk, starts, service)
@@ -128,8 +128,8 @@ struct ZkLock {
         /// Write this node's id to the "breadcrumb" znode, which names the latest leader (YARN
         /// only).
         write_crumb,
-        /// Delete the "breadcrumb" znode when resigning, so that the next leader need not fence
-        /// this node (YARN only).
+        /// Delete the "breadcrumb" znode when resigning, so that the next leader does not have to
+        /// fence this node off (YARN only).
         remove_crumb,
         release,  ///< give up the lock by deleting it (Kafka) or closing the session (YARN)
     };
@@ -141,13 +141,12 @@ struct ZkLock {
         coordination::Client client;
         Step asked = Step::nothing;  ///< the request in flight
         Step next = Step::nothing;   ///< the request to send once `asked` is answered
-        /// The epoch of the lock that this node holds. In the Kafka flavour, a node reads the
-        /// previous epoch from the epoch znode before it takes the lock. Between those two steps,
-        /// this field holds that previous epoch.
+        /// The epoch of this node's lock. In the Kafka flavour, the node first stores the previous
+        /// epoch here. It reads that epoch from the epoch znode before it takes the lock.
         Epoch lock_epoch = 0;
-        /// The znode version that the node's next conditional write expects, or -1 if the znode
-        /// does not exist. In the Kafka flavour, that write goes to the epoch znode. In the YARN
-        /// flavour, it goes to the "breadcrumb" znode, which names the latest leader.
+        /// The version that the node expects a znode to have at its next conditional write, or -1
+        /// if the znode does not exist. The Kafka flavour writes to the epoch znode. The YARN
+        /// flavour writes to the "breadcrumb" znode, which names the latest leader.
         std::int64_t version = 0;
         bool holds = false;  ///< whether this node holds the lock
         /// The previous leader, while this node waits for that leader to answer a Fence message

@@ -14,9 +14,9 @@ namespace {
 
 const std::string election = "/election";
 
-// Returns a unique prefix for the name of a new znode. ZooKeeper appends a sequence number to the
-// prefix. For example, the name "3.1.2-n_0000000007" means node 3, its first start (`life`), its
-// second attempt to create a znode, and sequence number 7.
+// Returns a unique prefix for the name of a new znode. The prefix holds the node's id, the number
+// of its starts (`life`) and the attempt number. ZooKeeper appends a sequence number, which gives a
+// name such as "3.1.2-n_0000000007".
 std::string guid_of(NodeId node, std::int64_t life, std::int64_t attempt) {
     return std::to_string(node) + "." + std::to_string(life) + "." + std::to_string(attempt) +
            "-n_";
@@ -34,7 +34,7 @@ std::int64_t number_of(std::string_view name) {
 NodeId node_of(std::string_view name) { return static_cast<NodeId>(parse_integer(name)); }
 std::string path_of(const std::string& name) { return election + "/" + name; }
 
-// A pair of a znode's sequence number and the znode's index in the list of names from getChildren.
+// A znode's sequence number, and its index in the list that getChildren returned.
 using Place = std::pair<std::int64_t, std::size_t>;
 
 // Returns the sequence number and list index of each znode name, sorted by sequence number. The
@@ -375,9 +375,9 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     const std::vector<Place>& queue = in_order(names);
     const std::string& smallest = names[queue.front().second];
     m.epoch = number_of(smallest) + 1;
-    // The znode with the lowest sequence number names the leader. If that znode names this node, it
-    // may be left over from an earlier session, so this node does not count itself as the leader
-    // yet. The znode's full name is compared below.
+    // The znode with the lowest sequence number identifies the leader. If it has this node's id, it
+    // could be left over from an earlier session. So this node does not become leader until it has
+    // checked the znode's full name below.
     m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);
     if (m.own.empty() || m.resigning) {
         return;

@@ -104,7 +104,7 @@ struct ZkRecipe {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;  ///< how often this member has started
+        std::int64_t starts = 0;  ///< how many times this member has started
         /// The durable state of the coordination service. Members do not use it.
         coordination::Database service;
         EL_FIELDS(Disk, starts, service)

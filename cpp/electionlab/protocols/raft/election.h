@@ -121,8 +121,8 @@ struct RaftOptions {
             election_timeout.max.ns / tick.ns - election_timeout.min.ns / tick.ns;
         return {tick, tick * (extra + 1), timeout_policy, tick};
     }
-    /// Returns the timeout that a leader uses for two purposes. It is the time between two
-    /// CheckQuorum checks, and the time limit of a leadership transfer.
+    /// Returns the time between two of a leader's CheckQuorum checks. The leader also uses this
+    /// time as the limit for a leadership transfer.
     [[nodiscard]] TimerSpec quorum_timer() const {
         return TimerSpec::fixed(extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout
                                                                  : election_timeout.min);
@@ -216,10 +216,9 @@ struct RaftMessages {
 template <class P>
 struct RaftExtensions;
 
-/// Declares the rules of Raft's election, which election_rules.h defines and explains. P is the
-/// protocol that uses these rules (`Raft` or `RaftLog`). The rules ask P about the log and the
-/// cluster's members. The end of the struct `Raft` lists the functions that P must provide for
-/// this.
+/// Declares the rules of Raft's election. They are defined and explained in election_rules.h. P is
+/// the protocol that uses the rules (`Raft` or `RaftLog`). P must provide functions that describe
+/// its log and its members. These functions are listed at the end of the struct `Raft`.
 template <class P>
 struct RaftElection : RaftMessages {
     using State = typename P::State;
@@ -307,10 +306,11 @@ struct Raft : RaftMessages {
     struct Memory {
         Role role = Role::follower;
         NodeId leader = no_node;
-        NodeSet<MaxNodes> votes;  ///< At a candidate, the nodes that voted for it in this term.
-        /// The nodes that have replied to this node. A candidate records the replies to its vote
-        /// request, so that it retries only the other nodes. A leader with CheckQuorum records the
-        /// replies since its last quorum check.
+        /// The nodes that have voted for this candidate in the current term.
+        NodeSet<MaxNodes> votes;
+        /// The nodes that have replied to this node. A candidate records who has answered its vote
+        /// request, and resends the request only to the others. A leader with CheckQuorum records
+        /// who has answered since its last quorum check.
         NodeSet<MaxNodes> answered;
         RaftExtensionMemory<MaxNodes> extensions;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions)
@@ -326,8 +326,8 @@ struct Raft : RaftMessages {
     // --- Functions that the simulator and the model checker call ---
     static Disk initial_disk(const Options& options, NodeId node);
     /// Returns a node's initial disk for a run that starts with an elected leader
-    /// (`initial_leader`). The disk records a vote for that leader, in a new term that is one
-    /// higher than the highest initial term of any node.
+    /// (`initial_leader`). The disk records a vote for that leader. Its term is the highest initial
+    /// term in the cluster plus 1.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         Election::on_start(s, ctx, effects);
@@ -398,9 +398,10 @@ struct Raft : RaftMessages {
     /// Whether the leader may serve reads. In full Raft, a new leader must first learn which
     /// entries are committed. This class has no replicated log, so the answer is always yes.
     static bool may_read(const State&, const Context&) { return true; }
-    /// `FollowerReply` is the type of a follower's reply to a heartbeat. `needs_replies` returns
-    /// whether the leader uses such replies for more than their term, as it does with CheckQuorum.
-    /// If not, a reply from the current term has no effect.
+    /// `FollowerReply` is the type of a follower's reply to a heartbeat. A leader always checks the
+    /// term in such a reply. `needs_replies` returns whether the leader also needs the replies for
+    /// something else, such as CheckQuorum. If it returns false, a reply from the current term has
+    /// no effect.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
         return ctx.options.extensions.uses_replies();

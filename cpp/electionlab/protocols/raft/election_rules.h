@@ -136,8 +136,8 @@ void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effect
     effects.note("[adopts_term] adopts the newer term {term}", term);
     if (s.memory.role == Role::leader) {
         stop_heartbeats(ctx, effects);
-        // A leader has no election timeout, so the node must start one now that it becomes a
-        // follower.
+        // The node becomes a follower, so it starts its election timer. As leader it had no such
+        // timer running.
         await_leader(s, ctx, effects);
         Extensions::on_step_down(s, effects);
     } else if (s.memory.role == Role::candidate) {
@@ -201,10 +201,10 @@ void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& 
     }
 }
 
-// Returns whether this node needs an election timer. Normally only a node that may run for election
-// needs one, so a learner or a removed member has none. If the nodes have priorities, every node
-// that can grant votes needs the timer too, because each timeout lowers the priority that the node
-// demands of a candidate.
+// Returns whether this node needs an election timer. Normally a node needs the timer only if it may
+// run for election, so learners and removed members have no timer. If priorities are in use, every
+// voter needs the timer. A voter requires a minimum priority from candidates, and it lowers this
+// minimum at each timeout.
 template <class P>
 bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
     return P::may_campaign(s, ctx, ctx.self) || Extensions::need_election_timer(ctx) ||
@@ -405,8 +405,8 @@ void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& e
 template <class P>
 bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message& message) {
     if (!ctx.options.mutations.empty()) {
-        // If any bug is injected, treat every reply as one that can still have an effect, because
-        // some bugs lower a node's term or count old replies.
+        // If any bug is injected, no reply counts as stale, because some bugs lower a node's term
+        // or count old replies.
         return false;
     }
     const Term current = s.disk.current_term;

@@ -47,9 +47,9 @@ struct RaftExtensions : RaftMessages {
         return false;
     }
 
-    /// Returns whether the message is a reply that grants a PreVote. Such a reply is an exception
-    /// to the rule that a node adopts any newer term. Adopting the term would cancel the receiver's
-    /// PreVote campaign, which the sender has just supported.
+    /// Returns whether the message is a reply that grants a PreVote. A node normally adopts any
+    /// newer term, but not from such a reply. Otherwise the reply would cancel the campaign that it
+    /// supports.
     template <class Kind>
     EL_HOT static bool is_granted_pre_vote(const Kind& m) {
         if constexpr (std::same_as<Kind, PreVoteReply>) {
@@ -91,9 +91,9 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    /// If the leader uses a lease or has a read waiting, it must know which heartbeat each reply
-    /// answers. In that case, this function sends numbered heartbeats in place of plain ones.
-    /// Returns whether it did so.
+    /// Sends numbered heartbeats instead of plain heartbeats if the leader uses a lease or a read
+    /// is waiting. The numbers let the leader match each reply to its heartbeat. Returns true if it
+    /// sent the heartbeats.
     EL_HOT static bool replace_heartbeat(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.reads != ReadPolicy::lease &&
             s.memory.extensions.rounds.open == 0) {
@@ -105,8 +105,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- Hooks for timers ------------------------------------------------------------------------
 
-    /// Returns whether an extension has handled the election timeout, in which case the node does
-    /// not start an election.
+    /// Returns whether an extension has handled the election timeout. If so, the node does not
+    /// start an election.
     EL_HOT static bool handle_election_timeout(State& s, const Context& ctx, Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
         if (s.memory.role == Role::leader) {
@@ -154,9 +154,9 @@ struct RaftExtensions : RaftMessages {
         return ctx.options.extensions.failure_detector;
     }
 
-    /// Sets the election timer, lengthened by any backoff after failed elections, and returns true.
-    /// The flag `fast_path` implies that backoff is switched off. If that flag is set, the function
-    /// does nothing and returns false, and the caller sets the ordinary timer.
+    /// Sets the election timer and returns true. The timeout includes any backoff after failed
+    /// elections. If `fast_path` is set, there is no backoff, so this function only returns false
+    /// and the caller sets the timer.
     EL_HOT static bool set_timer_with_backoff(const State& s, const Context& ctx,
                                               Effects& effects) {
         if (ctx.options.extensions.fast_path) {
@@ -183,13 +183,14 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    /// With the option `stickiness_by_ticks`, a node that enters a new term stops withholding its
-    /// vote and restarts its election timer, as etcd does.
+    /// If `stickiness_by_ticks` is on, a node that enters a new term may vote again immediately,
+    /// and it restarts its election timer. etcd behaves this way.
     static void on_new_term(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.extensions.stickiness_by_ticks) {
             forget_leader(s, ctx);
-            // A node that never runs for election uses the election timer only to measure how long
-            // it withholds its vote. That period has just ended, so cancel the timer.
+            // If the node never runs for election, its election timer only measures how long it
+            // withholds its vote. The node has just stopped withholding its vote, so cancel the
+            // timer.
             if (!Election::has_election_timer(s, ctx)) {
                 effects.cancel_timer(Timer::election);
             }
@@ -243,10 +244,9 @@ struct RaftExtensions : RaftMessages {
     // Returns whether the node withholds its vote from a candidate of `term`. The node does so if
     // it believes that a leader is alive and `term` is newer than its own term.
     //
-    // If leases are used, the node also withholds its vote in its own term, as long as it has
-    // neither voted nor found a leader in that term. The node may have adopted that term from
-    // another message, such as a late reply, while the previous leader's lease still relies on the
-    // node not voting.
+    // With leases, the node also withholds its vote in its current term, unless it has voted or
+    // found a leader in that term. This protects the previous leader's lease, which may still be
+    // valid. For example, a late reply can move the node to a new term before that lease ends.
     EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term) {
         const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
                                   s.memory.leader == no_node;
@@ -255,8 +255,8 @@ struct RaftExtensions : RaftMessages {
     }
 
     // The node has heard from a leader, so it withholds its vote for the minimum election timeout.
-    // The leader's lease may rely on the node not voting for that whole period, so even a newer
-    // term does not end the period early.
+    // Even a newer term does not end this wait early, because the leader's lease may depend on the
+    // full wait.
     EL_COLD static void record_leader_contact(State& s, const Context& ctx, Effects& effects) {
         s.memory.extensions.withholds = true;
         s.memory.extensions.withholds_until = ctx.clock + ctx.options.election_timeout.min;
@@ -268,11 +268,10 @@ struct RaftExtensions : RaftMessages {
         cancel_pre_vote(s, effects);
     }
 
-    // With the option `stickiness_by_ticks`, a node that has heard from a leader withholds its vote
-    // for a number of ticks. To count these ticks, the node first sets its election timer to one
-    // tick less than the minimum election timeout. This function runs when that timer expires. The
-    // node withholds its vote for one more tick, and sets the timer to the rest of the election
-    // timeout.
+    // Runs one tick before the minimum election timeout has passed, if `stickiness_by_ticks` is on.
+    // With this option, a node that hears from a leader withholds its vote and sets its election
+    // timer to expire at this point. The node now withholds its vote for one last tick, and sets
+    // the timer to the rest of the election timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
         effects.note(
             "[leader_lease_expires] has not heard from its leader for an election timeout minus "
@@ -529,9 +528,9 @@ struct RaftExtensions : RaftMessages {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
         ext.transfer_to = command.to;
-        // The leader gives up its lease for the rest of the term. A lease is safe only while the
-        // followers refuse to vote, but they do vote for the target of a transfer. The target may
-        // run for election at any later time, because the TimeoutNow message may be delayed.
+        // The leader gives up its lease for the rest of the term, because the followers will vote
+        // for the target of the transfer even during the lease. The TimeoutNow message may be
+        // delayed, so the target may run for election at any later time.
         if (!Bug::transfer_keeps_lease(ctx)) {
             ext.lease_given_up = true;
             ext.leased = false;
@@ -575,8 +574,8 @@ struct RaftExtensions : RaftMessages {
         Election::become_candidate(s, ctx, effects, /*by_transfer=*/true);
     }
 
-    // The leader itself asked for this election, so a voter considers the request even if it still
-    // hears from the leader or the candidate's priority is low.
+    // The leader itself asked for this election. So the voter considers the request even if the
+    // leader is still reachable, and even if the candidate has a low priority.
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
                            Effects& effects) {
         const bool granted =
@@ -646,9 +645,9 @@ struct RaftExtensions : RaftMessages {
         }
     }
 
-    // Completes the pending round of heartbeats if a quorum has acknowledged it. The leader then
-    // knows that no newer leader had been elected when it sent that round. So the leader can renew
-    // its lease and answer the waiting reads.
+    // Completes the pending round of heartbeats if a quorum has acknowledged it. The
+    // acknowledgements prove that no newer leader existed when the round was sent. The leader can
+    // therefore renew its lease and answer the waiting reads.
     static void close_round(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (!P::is_quorum(s, ctx, ext.rounds.acknowledged) || !P::may_read(s, ctx)) {
@@ -678,10 +677,10 @@ struct RaftExtensions : RaftMessages {
         if (m.term < s.disk.current_term) {
             effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
                          m.term);
-            // The heartbeat is from an old term, so the reply must not acknowledge its round number
-            // and carries round 0 instead. By the time the reply arrives, the sender may have
-            // become the leader of this node's term. Every term numbers its rounds from 1, so the
-            // sender could then mistake the old number for a round of the new term.
+            // The heartbeat is from an old term, so reply with round 0 instead of the heartbeat's
+            // round. The sender may be the leader of this node's term when the reply arrives.
+            // Rounds restart at 1 in every term, so the sender could mistake an old round for a
+            // current round.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
         }
         Election::follow(s, ctx, from, effects);

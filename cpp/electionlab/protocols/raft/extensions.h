@@ -70,8 +70,8 @@ struct RaftExtensionOptions {
     /// sets this flag if three conditions hold. All nodes are ordinary voters, election timeouts
     /// have no backoff, and no rule depends on when a node last heard from the leader.
     bool fast_path = false;
-    /// True if no enabled extension, such as CheckQuorum, needs the replies to heartbeats. The
-    /// leader then only checks the term of each reply. `prepare` sets this flag.
+    /// Whether the leader only checks the term of a heartbeat reply and ignores the rest. `prepare`
+    /// sets this flag unless an extension such as CheckQuorum needs the replies.
     bool ignores_replies = false;
 
     template <class Self, class Visit>
@@ -170,8 +170,8 @@ struct RaftExtensionOptions {
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
     }
-    /// Whether a node ignores vote requests while it hears from a leader. The result does not apply
-    /// to PreVote requests, because a node that hears from a leader always refuses those.
+    /// Whether a node ignores vote requests while it is in contact with a leader. Such a node
+    /// always refuses PreVote requests, whatever this function returns.
     [[nodiscard]] bool withholds_votes() const {
         return !fast_path && (leader_stickiness || reads == ReadPolicy::lease);
     }
@@ -207,8 +207,8 @@ struct RaftExtensionMemory {
     struct Reads {
         std::int64_t answered = 0;
         std::int64_t refused = 0;
-        /// The number of reads that will be answered when a quorum acknowledges the heartbeats that
-        /// are in flight.
+        /// The number of reads that are waiting for a quorum to acknowledge the current round of
+        /// heartbeats.
         std::int64_t waiting = 0;
         /// The number of reads that arrived while a round of heartbeats was already in flight.
         /// These reads must wait for the next round.
@@ -226,8 +226,8 @@ struct RaftExtensionMemory {
     /// election timeout grows with this number.
     std::uint8_t timeouts = 0;
     /// The node withholds its vote until this time on its own clock. With the option
-    /// `stickiness_by_ticks`, the end is not known in advance, because the node counts ticks. The
-    /// value is then `Instant::never()` until the last tick begins.
+    /// `stickiness_by_ticks`, the node counts ticks instead, so this field is `Instant::never()`
+    /// until the last tick begins.
     Instant withholds_until;
     /// The lowest priority that a candidate needs to get this node's vote. The special value 0
     /// means the highest priority in the cluster. The node resets the field to 0 whenever it hears

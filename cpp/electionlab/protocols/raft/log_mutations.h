@@ -49,7 +49,8 @@ enum class RaftLogMutation : std::uint8_t {
     /// becomes a voter even if it is not running.
     no_catch_up,
     removed_leader_stays,  ///< Bug: a leader keeps leading after it was removed from the voters.
-    /// Bug: the leader does not send a removed member the log entry that removes it.
+    /// Bug: when a member is removed, the leader does not send that member the log entry for the
+    /// removal.
     removed_member_not_told,
     /// Bug: a new snapshot stores the previous snapshot's configuration instead of the current one.
     snapshot_forgets_members,
@@ -183,8 +184,8 @@ struct RaftLogBugs {
         }
     }
 
-    /// If this bug is injected, puts the initial configuration on an empty disk, so that a node
-    /// that has lost its disk takes part again.
+    /// If this bug is injected, the function writes the initial configuration to an empty disk. A
+    /// node that has lost its disk then rejoins the cluster.
     static void lost_disk_votes(const typename P::Options& options, typename P::Disk& disk) {
         if (options.has(RaftLogMutation::lost_disk_votes)) {
             disk.configurations.push_back({0, options.initial_members});

@@ -1,8 +1,8 @@
 // Raft's rules for membership changes (Raft paper, section 6, and Ongaro's thesis, chapter 4), for
 // leadership transfer and for resignation. Only raft_log.cpp includes this file.
 //
-// Each call of `Bug::...` marks a bug that can be injected and is off by default. The bugs are
-// defined in log_mutations.h.
+// Each call of `Bug::...` marks a place where a bug can be injected. The bugs are off by default,
+// and are defined in log_mutations.h.
 #pragma once
 
 #include <algorithm>
@@ -76,9 +76,8 @@ auto RaftLog::followers(const State& s, const Context& ctx) -> Nodes {
     return nodes;
 }
 
-// When a removal is committed, the leader sends the removed member one last message, so that the
-// member learns of the commit. `before` is the set of followers that the leader had before the
-// commit.
+// Sends a removed member one last message, to tell it that its removal is committed. `before` holds
+// the leader's followers from before the commit.
 void RaftLog::tell_removed_members(const State& s, const Context& ctx, Nodes before,
                                    Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { before.erase(node); });
@@ -135,9 +134,9 @@ void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effe
     begin_change(s, ctx, {members, !Bug::no_joint_consensus(ctx)}, effects);
 }
 
-// Accepts or refuses a request for a membership change. The leader refuses the request while
-// another change is in progress. But if the earlier change is only waiting for a learner to catch
-// up, the new request replaces it, because that wait might never end.
+// Accepts or refuses a request for a membership change. The leader refuses it while another change
+// is in progress, unless that change is only waiting for a learner to catch up. The learner might
+// never catch up, so the new request replaces the waiting change.
 void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& change,
                            Effects& effects) {
     const bool has_pending_change = !s.memory.change.members.empty();
@@ -262,7 +261,7 @@ bool RaftLog::has_one_configuration(const State& s) {
         return false;
     }
     const auto& [earlier, before] = membership_at(s, index - 1);
-    // A snapshot has replaced the previous configuration, so there is nothing to compare.
+    // If a snapshot has replaced the previous configuration, there is nothing to compare.
     if (before.empty()) {
         return true;
     }
@@ -314,9 +313,9 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
 // Handles the leader's resignation. The earlier a follower appears in `m.successors`, the sooner it
 // runs for election.
 //
-// The leader orders equally up-to-date successors by node id. A rule that depends on ids would
-// normally keep the model checker from treating the nodes as interchangeable. This rule does not,
-// because the order affects only the length of a timeout.
+// If two successors are equally up to date, the leader orders them by node id. The model checker
+// can still treat the nodes as interchangeable, because this order affects only the length of a
+// timeout.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {

@@ -1,8 +1,8 @@
 // The bugs that can be injected into Raft's election. docs/teaching/museum.md describes each one.
 //
-// A rule of Raft calls `Bug::name(...)` at the place where the bug `name` changes the rule's
-// behaviour. The bug is active only if the option `mutations` contains its name. Otherwise the call
-// has no effect, and any result is `false` or `std::nullopt`.
+// Raft's code calls `Bug::name(...)` where the bug `name` takes effect. The call does nothing
+// unless the option `mutations` lists that bug. An inactive call returns `false` or `std::nullopt`
+// if it has a result.
 #pragma once
 
 #include <cstdint>
@@ -87,8 +87,8 @@ struct RaftBugs {
         return std::nullopt;
     }
 
-    /// If this bug is injected, erases the vote at a restart, which has the same effect as never
-    /// writing the vote to the disk.
+    /// Erases the vote at a restart if this bug is injected. The effect is the same as if the vote
+    /// had never been written to the disk.
     static void vote_not_persisted(State& s, const Context& ctx) {
         if (ctx.options.has(RaftMutation::vote_not_persisted)) {
             s.disk.voted_for = no_node;
@@ -108,8 +108,9 @@ struct RaftBugs {
         }
     }
 
-    /// If this bug is injected, a duplicated vote counts twice. `votes` is a set and cannot hold a
-    /// voter twice, so the function inserts another node that has not voted yet.
+    /// If this bug is injected, a duplicated vote counts twice. `votes` is a set and cannot hold
+    /// the same voter twice. So the function fakes the second vote by adding a node that has not
+    /// voted yet.
     static void answers_counted(State& s, const Context& ctx, NodeId voter) {
         if (ctx.options.has(RaftMutation::answers_counted)) {
             while (s.memory.votes.contains(voter) && s.memory.votes.size() < ctx.members) {
@@ -119,8 +120,8 @@ struct RaftBugs {
         }
     }
 
-    /// If this bug is injected and the node knows no leader, the node accepts a stale heartbeat and
-    /// lowers its own term to the heartbeat's `term`. Returns whether that happened.
+    /// Bug: a node that knows no leader accepts a stale heartbeat, and lowers its own term to
+    /// `term`. Returns whether the bug took effect.
     EL_HOT static bool two_term_variables(State& s, const Context& ctx, NodeId leader, Epoch term,
                                           Effects& effects) {
         if (s.memory.leader != no_node || !ctx.options.has(RaftMutation::two_term_variables)) {

@@ -125,9 +125,9 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
     clear_unused_fields(s, ctx);
 }
 
-// Advances the leader's commit index and any membership change as far as possible. The loop is
-// needed because a commit can let the leader append the next configuration, and a new configuration
-// can let the leader commit more entries.
+// Advances the leader's commit index and any membership change as far as possible. It loops because
+// each step can enable the other. After a commit, the leader may append the next configuration.
+// With a new configuration, it may commit more entries.
 void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     do {
         advance_commit_index(s, ctx, effects);
@@ -240,8 +240,8 @@ void RaftLog::on_command(State& s, const Context& ctx, const Command& command, E
 
 // --- Invariants, and the interface for the model checker -----------------------------------------
 
-// Returns the invariants of the election. They are not checked for a node that has lost its disk,
-// because such a node no longer takes part in the cluster.
+// Returns the invariants of the election. They do not apply to a node that has lost its disk,
+// because that node has left the cluster.
 constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
     return []<std::size_t... i>(std::index_sequence<i...>) {
         return std::array{
@@ -263,10 +263,9 @@ std::vector<Property<RaftLog>> RaftLog::properties() {
     return all;
 }
 
-// Returns whether the model checker may treat the nodes as interchangeable. Unlike in `Raft`, this
-// is allowed even if the options give the nodes different initial logs, terms or membership. The
-// reason is that those options only determine each node's initial state, and no rule reads them
-// afterwards.
+// Returns whether the model checker may treat the nodes as interchangeable. Unlike `Raft`, this
+// protocol allows the nodes to start with different logs, terms or membership. Those options only
+// set the initial state, and no rule reads them later.
 bool RaftLog::symmetric(const Options& options) {
     RaftOptions rules = options;
     rules.logs.clear();
@@ -289,10 +288,9 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
     return has_lost_disk(s.disk) || is_useless_refusal || Election::is_stale(s, ctx, message);
 }
 
-// Explains why no leader can be elected. With majority quorums, the function returns no value,
-// because the simulator works out the reason itself from the nodes' configurations. With any other
-// kind of quorum, the voters cannot change, so the function reuses the explanation of `Raft`, which
-// assumes fixed voters.
+// Explains why no leader can be elected. Returns no value for majority quorums, because the
+// simulator finds the reason itself from the nodes' configurations. All other quorums have fixed
+// voters, so the explanation from `Raft` applies to them.
 std::optional<std::string> RaftLog::why_no_leader(const Options& options,
                                                   std::span<const View> views) {
     if (options.extensions.quorum.kind == Quorum::Kind::majority) {

@@ -77,7 +77,7 @@ struct RaftLog : RaftMessages {
     };
     struct InstallSnapshot {
         Term term = 0;
-        Log<Entry> applied;  ///< The state machine, which is the sequence of applied entries.
+        Log<Entry> applied;  ///< The applied entries. They represent the state machine.
         Membership configuration;
         EL_FIELDS(InstallSnapshot, term, applied, configuration)
     };
@@ -118,7 +118,7 @@ struct RaftLog : RaftMessages {
         NodeId member = no_node;
         EL_FIELDS(RemoveMember, member)
     };
-    /// Replaces the voters by joint consensus. New voters first catch up as learners.
+    /// Changes the set of voters, using joint consensus. New voters first catch up as learners.
     struct ChangeVoters {
         Nodes voters;
         EL_FIELDS(ChangeVoters, voters)
@@ -136,10 +136,9 @@ struct RaftLog : RaftMessages {
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;
-        /// The whole log, including the entries that a snapshot covers. A real node would delete
-        /// those entries, but here the entries up to `snapshot_index` stay and serve as the
-        /// snapshot's contents. A leader sends those entries only in InstallSnapshot, never in
-        /// AppendEntries.
+        /// The whole log. A real node would delete the entries up to `snapshot_index`, but here
+        /// they stay and serve as the snapshot's contents. A leader sends them only in
+        /// InstallSnapshot, never in AppendEntries.
         Log<Entry> log;
         Index snapshot_index = 0;
         /// The snapshot's configuration, followed by the configurations in the log. The list is

@@ -1,5 +1,5 @@
-// The options of `RaftLog`, which extend the election's options with options for the log and the
-// members.
+// The options of `RaftLog`. They include all election options, and add options for the log and the
+// membership.
 #pragma once
 
 #include <cstdint>
@@ -71,8 +71,8 @@ struct RaftLogOptions : RaftOptions {
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
-    /// Computes the inherited election options `logs`, `non_voters` and `mutations` from this
-    /// struct's own options.
+    /// Sets `logs`, `non_voters` and `mutations`, which are inherited from `RaftOptions`. Their
+    /// values are computed from this struct's own options.
     void prepare(NodeId nodes);
 
     using RaftOptions::has;

@@ -43,10 +43,10 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries&
     effects.send(from, AppendReply{m.term, true, last_new, m.round});
 }
 
-// Stores the received entries, and returns the index of the last one. A follower deletes its own
-// entries only if they conflict with the received ones (Raft paper, section 5.3). In particular, it
-// keeps any entries beyond the received ones, because this message may be an old one, and the
-// follower may already have acknowledged those later entries.
+// Stores the received entries, and returns the index of the last of them. A follower truncates its
+// log only if the log conflicts with the message (Raft paper, section 5.3). It does not delete
+// entries just because the message ends before them. The message may be old, and the follower may
+// already have acknowledged those entries.
 auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
     -> Index {
     const Log<Entry> before = s.disk.log;
@@ -282,10 +282,10 @@ void RaftLog::advance_commit_index(State& s, const Context& ctx, Effects& effect
     }
 }
 
-// A leader counts as a replica of an entry only after its own disk write is complete. Normally a
-// follower's reply proves this, because the leader sends entries only after writing them. But a
-// leader that is a quorum by itself may never get a reply, so it sets a timer that expires when the
-// write is complete.
+// A leader counts its own copy of an entry only after writing the entry to disk. Normally a
+// follower's reply shows that the write has finished, because the leader sends only written
+// entries. But a leader that forms a quorum alone may never get a reply. It therefore sets a timer
+// for the end of the write.
 void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
     Nodes itself;
     itself.insert(ctx.self);
@@ -299,10 +299,10 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
 
 // --- Clients (section 8) -------------------------------------------------------------------------
 
-// The leader answers the clients whose values are in the log entries after the commit index, up to
-// index `last`. Each value from the leader's own term has exactly one waiting client, so the leader
-// needs no separate list of clients. Clients are not simulated as nodes, so each answer is recorded
-// as a trace note. python/electionlab/traces/client_history.py collects these notes.
+// The leader answers the client of each log entry after the commit index, up to index `last`. Each
+// value from the leader's own term has exactly one waiting client, so no list of clients is needed.
+// Clients are not simulated as nodes, so each answer is recorded as a trace note.
+// python/electionlab/traces/client_history.py collects these notes.
 void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t, Index> format,
                              Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {

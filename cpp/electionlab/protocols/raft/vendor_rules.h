@@ -82,10 +82,10 @@ struct RaftVendorRules : RaftMessages {
         start_detector(ctx, effects);
     }
 
-    // Handles the failure detector's report that the process of node `from` is alive. A follower
-    // treats a report about its leader like a heartbeat. A leader with CheckQuorum treats the
-    // report like a follower's reply. In both cases the report can be misleading, because a process
-    // can be alive although its Raft code has stopped working.
+    // Called when the failure detector reports that the process of node `from` is alive. If `from`
+    // is this node's leader, the report counts as a heartbeat. If this node leads and uses
+    // CheckQuorum, the report counts as a follower's reply. The report can be misleading, because a
+    // live process may no longer be running its Raft code.
     static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
         if (from == s.memory.leader) {
             effects.note(
@@ -98,10 +98,10 @@ struct RaftVendorRules : RaftMessages {
         }
     }
 
-    // Makes this node stop following its leader if that leader is the `candidate` that asks for
-    // votes. The request shows that the leader has restarted or stepped down. But the failure
-    // detector only sees that the leader's process is alive, so without this rule the node would
-    // keep following that leader and refuse every candidate.
+    // Stops following the leader if `candidate` is that leader. A leader asks for votes only after
+    // it has restarted or stepped down. The failure detector does not notice this, because the
+    // leader's process is alive. Without this rule, the node would keep following the old leader
+    // and refuse every candidate.
     static void forget_campaigning_leader(State& s, const Context& ctx, NodeId candidate) {
         if (ctx.options.extensions.failure_detector && candidate == s.memory.leader) {
             s.memory.leader = no_node;

@@ -122,9 +122,9 @@ class Log {
                 const Link* next = previous->shortcut;
                 if (next != nullptr && next->shortcut != nullptr &&
                     previous->index - next->index == next->index - next->shortcut->index) {
-                    // If the previous link's shortcut and the shortcut that follows it span the
-                    // same number of entries, the new link's shortcut jumps over both. This rule
-                    // produces spans of 1, 3, 7, 15, ... entries.
+                    // The two shortcuts that lead back from the previous link have the same length,
+                    // so the new shortcut jumps over both. This gives shortcuts over 1, 3, 7, 15,
+                    // ... entries.
                     shortcut = next->shortcut;
                 }
             }

@@ -83,10 +83,10 @@ class LogInvariants {
         ghost.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
         ghost.dropped |= !now.entries.starts_with(entries, before.committed);
-        // Record in `ghost.committed` the entries that the node has committed as a leader. That
-        // includes a leader that commits and then steps down in the same event (`same_term`). If
-        // the node's log contradicts the entries recorded earlier, the record is left unchanged, so
-        // that an invariant can report the contradiction.
+        // If the node leads, record its committed entries in `ghost.committed`. Do the same if it
+        // has just stepped down (`same_term`), because it may have committed entries first. If the
+        // log contradicts `ghost.committed`, change nothing, so that an invariant can report the
+        // contradiction.
         if ((leads || same_term) && now.committed > ghost.committed.last_index() &&
             now.entries.starts_with(ghost.committed)) {
             ghost.committed = now.entries.prefix(now.committed);
@@ -100,10 +100,10 @@ class LogInvariants {
         auto ghost = std::move(s.memory.ghost);
         s.memory = {};
         if (was_writing) {
-            // The crash interrupted a disk write, so the entries of that write are lost. A leader
-            // that is a quorum by itself may already have committed them. This is not a violation,
-            // because messages are sent only after the write, so no other node knows of the commit.
-            // Remove the lost entries from `ghost.committed`, as if they had never been committed.
+            // The crash interrupted a disk write, so the entries of that write are lost. If the
+            // leader alone forms a quorum, it may already have committed them. But no other node
+            // knows of the commit, because messages are sent only after the write. So this is not a
+            // violation. Remove the lost entries from `ghost.committed`.
             auto& committed = ghost.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
@@ -216,10 +216,10 @@ class LogInvariants {
         if constexpr (requires { P::logs_match(a, b); }) {
             return P::logs_match(a, b);
         } else {
-            // Log matching is violated if the logs have the same term at an index but differ at or
-            // before that index. Search backwards for such an index. If the two terms at `index`
-            // differ, skip all entries that are newer than the lower term. Those entries cannot
-            // match the other log, because terms never decrease along a log.
+            // Search backwards for a violation of log matching: an index at which the terms are
+            // equal, although the logs differ up to that index. If the terms at `index` differ,
+            // skip back in the log with the higher term until its term is no higher than the other
+            // log's. The skipped entries cannot match, because terms never decrease along a log.
             const auto first = P::log(a), second = P::log(b);
             std::int64_t index = std::min(first.entries.last_index(), second.entries.last_index());
             while (!first.entries.starts_with(second.entries, index)) {

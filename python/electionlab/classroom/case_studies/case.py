@@ -118,7 +118,7 @@ class Case:
     play: Callable[[int, int], Findings] = dataclasses.field(repr=False)
 
     def run(self, *, seed: int = 1, runs: int = 50) -> CaseResult:
-        """Runs the case, with and without its fix.
+        """Runs the case study, with and without the fix for its problem.
 
         Args:
             seed: The seed of the example runs, at least 0. Statistics also use the following seeds.
@@ -149,9 +149,9 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
 
     def decorate(play: Callable[[int, int], Findings]) -> Case:
-        # The decorator replaces the function with a `Case` of the same name. Pickle looks a
-        # function up by its qualified name, and would find the `Case` instead. So rename the
-        # function to "NAME.play", the attribute of the `Case` that holds it.
+        # Pickle finds a function by its qualified name. After decoration, that name refers to a
+        # `Case`, which stores the function in its attribute `play`. So change the qualified name to
+        # "NAME.play".
         play.__qualname__ += ".play"
         return Case(
             name=name, title=title, kind=kind, question=question, story=story, play=play,

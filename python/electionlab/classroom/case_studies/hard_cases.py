@@ -362,8 +362,8 @@ def _play_paused(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
-        # The example run should show a stale write, which needs the pause to hit the leader in the
-        # middle of a job. `_mid_job` finds a seed for which that happens.
+        # The example run should show a stale write, so the leader must pause in the middle of a
+        # job. `_mid_job` finds a seed for which that happens.
         clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
         facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
@@ -571,7 +571,7 @@ def _two_in_one_term(cluster: Cluster) -> bool:
 
 
 def _lost_votes(seed: int) -> int:
-    """Finds a seed for which Raft elects two leaders in one term, as a voter has lost its disk.
+    """Finds a seed for which a voter's lost disk gives Raft two leaders in one term.
 
     The search starts at `seed`, and returns `seed` itself if it finds none.
     """

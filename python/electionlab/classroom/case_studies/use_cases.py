@@ -32,7 +32,7 @@ _FENCINGS = (("raft", "none"), ("raft", "token"), ("bully", "none"), ("bully", "
 
 
 def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
-    """Runs a database cluster, and cuts its primary and one replica off for a second.
+    """Runs a database cluster, and isolates the primary and one replica for one second.
 
     All nodes can still reach the shared storage.
     """
@@ -194,7 +194,8 @@ class _Brokers:
                 if partition.leader not in self.up:
                     self.offline_ms[number] += _TICK_MS
             self.cluster.run_for(_TICK_MS)
-            # Partition leaders are appointed only while the brokers have a controller.
+            # Only a controller can appoint partition leaders. The cluster's leader is the
+            # controller.
             if self.cluster.leader is not None:
                 self._control()
             for partition in self.partitions:
@@ -391,7 +392,7 @@ def _play_yarn(seed: int, runs: int) -> Findings:
 
 
 def _went_back(cluster: Cluster) -> tuple[int, float]:
-    """Measures how often a write from an older leader overwrote one from a newer leader.
+    """Counts the writes from an older leader that overwrote a newer leader's write.
 
     Returns the number of such writes, and the total time in ms for which their values were stored.
     """

@@ -163,9 +163,9 @@ class Replay:
             description = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
         runs = e.role != "follower"
-        # A follower may enter any term that already exists, because it may have learned of the term
-        # from an unrecorded message, such as a refused PreVote. Only a candidate may start a new
-        # term, and that term must be exactly one above the highest existing term.
+        # A follower may enter any term that already exists. It may have learned the term from an
+        # unrecorded message, such as a refused PreVote. Only a candidate may start a new term, and
+        # the new term must be the highest existing term plus 1.
         if term - runs > self._highest_term:
             description = (
                 f"enters term {term}, but no election has gone beyond term {self._highest_term}"
@@ -278,7 +278,7 @@ class Replay:
         return BrokenRuleError(rule, description, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
-        """Updates a follower's log with the leader's message that it is handling, if any."""
+        """If a follower is handling a leader's message, applies it to the follower's log."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
@@ -298,10 +298,9 @@ class Replay:
             raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
         if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
-            # The terms of these log entries are unknown, so the replay cannot tell whether the
-            # follower's entries conflicted with the leader's. The follower's recorded log ends
-            # exactly where the message ends, as it would after a conflict. So assume a conflict,
-            # and use the leader's log.
+            # The replay cannot tell whether the follower's entries conflicted with the leader's,
+            # because a term is unknown. But the follower's recorded log ends at the message's last
+            # entry, as it would after a conflict. So assume a conflict, and use the leader's log.
             log = leaders.prefix(end)
         if log != s.log:
             s.log = log
@@ -379,9 +378,9 @@ class Replay:
             raise rules.false_message(m, claim)
         if m.ok and m.receiver in self._servers:
             self._servers[m.receiver].in_flight.add(m)
-        # If the server sends identical messages, track only the first one. The replay cannot tell
-        # which of them arrives, so it assumes the first, which proves the least about the sender's
-        # disk.
+        # If the server sends identical messages, track only the first. The replay cannot tell which
+        # copy arrives. It assumes the first copy, because that requires the least data to be on the
+        # sender's disk.
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
@@ -429,8 +428,8 @@ class Replay:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
             s.restored_commit = max(s.restored_commit, s.commit)
         elif e.last is not None:
-            # Find the log that the server restarts with. The server may never have had a log this
-            # long, because an application can install a snapshot without telling the Raft library.
+            # Look up the server's log among the logs that it had before the restart. The lookup can
+            # fail, because an application can install a snapshot without telling the Raft library.
             # In that case, assume a log whose entries have unknown terms.
             log = s.storage.find_log(e.last) or Log().extended(e.last, None)
         if term is not None:

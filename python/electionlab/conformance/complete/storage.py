@@ -53,7 +53,7 @@ class Storage:
         return queued
 
     def arrived(self, queued: Queued, line: int) -> None:
-        """Records the arrival of a message, which proves that its sender's state was stored."""
+        """Records that a message arrived. The arrival can prove that the sender saved its state."""
         if queued.needs > self._stored:
             self._stored = queued.needs
             self._proof = f" before its message of line {queued.line} arrived at line {line}"
@@ -69,7 +69,7 @@ class Storage:
         )
 
     def find_log(self, last: int) -> Log | None:
-        """Returns the log that the server has if it restarts with ``last`` entries.
+        """Returns the server's log after a restart, given that the log has ``last`` entries.
 
         Returns None if every log that could be on its disk is shorter. If several logs could be on
         its disk, the entries in which they differ get an unknown term.

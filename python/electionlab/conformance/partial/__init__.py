@@ -1,1 +1,1 @@
-"""Checks a recorded Raft run with missing events, by searching for a valid run that fits it."""
+"""Checks an incomplete record of a Raft run. It searches for a valid run that fits the record."""

@@ -1,4 +1,4 @@
-"""Collects what an incomplete recording of a Raft run proves, and checks each server's events.
+"""Derives facts from an incomplete recording of a Raft run, and checks each server's events.
 
 Timestamps are not used. Only the order of each server's own events matters, so the servers' clocks
 may differ by any amount.
@@ -36,9 +36,9 @@ class _Memory:
     term: tuple[int, int] = (0, 0)
     vote: tuple[str, int] = (NOBODY, 0)
     role: tuple[str, int] | None = None
-    # The minimum length of the server's log for the rest of this term, and the input line that
-    # proves it. Within a term, a server must keep the entries that it has acknowledged or has held
-    # as leader.
+    # A lower bound on the length of the server's log, and the input line that proves the bound. The
+    # bound holds until the term ends, because the server must keep the entries that it acknowledged
+    # or held as leader.
     kept: tuple[int, int] = (0, 0)
     commit: int = 0
 
@@ -55,7 +55,7 @@ def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
 
 
 class Setting(NamedTuple):
-    """Facts about a cluster that are collected in a first pass over all recorded events.
+    """Facts about a cluster, collected in a first pass over all recorded events.
 
     They are needed in advance, because a later line can explain an earlier one.
 
@@ -87,16 +87,16 @@ class Setting(NamedTuple):
             started.add(e.server)
         voters = record.voters if record.fixed else None
         every_vote = record.format == "text" and missing == "nothing"
-        # The cluster's size is unknown, so assume that the servers in the text log are the only
-        # voters. This cannot cause a false violation, because more voters would only make a quorum
-        # harder to reach.
+        # If the voters are unknown, assume that they are exactly the servers in the text log. This
+        # assumption cannot cause a false violation, because a larger cluster would need even more
+        # votes for a quorum.
         if every_vote and not voters:
             voters = tuple(sorted(started)), ()
         return Setting(record, missing, restarts, supporters, every_vote, voters)
 
 
 class Facts:
-    """The votes, leaders and acknowledgements that an incomplete recording of a run proves.
+    """The votes, leaders and acknowledgements that are known from an incomplete recording.
 
     Attributes:
         final: The votes that no crash can have undone, as ``final[term][voter] = (candidate, input
@@ -139,8 +139,8 @@ class Facts:
         if not ends or len(ends) > 1 or term in timeline.repeated:
             return None
         if self._hidden_restarts and (term, server) not in self._asked:
-            # None of this candidate's vote requests is known to have arrived. The server may
-            # therefore have crashed and become a candidate again in the same term, with a different
+            # We do not know whether any of this candidate's vote requests arrived. If none did, the
+            # server may have crashed and run for election again in the same term, with a different
             # log.
             return None
         inherited = timeline.campaigns[term].inherited
@@ -153,9 +153,9 @@ class Facts:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
         elif self._hidden_restarts and memory.term != stored.term:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
-        # Restarts may be missing from the recording, so assume that the server has just restarted.
-        # Skip this if the event shows a candidate or leader in the stored term, because a server
-        # always restarts as a follower.
+        # The recording may omit restarts, so assume that the server has just restarted. But a
+        # server always restarts as a follower. So skip this if the server is a candidate or leader
+        # in the term that is on its disk.
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
@@ -190,9 +190,9 @@ class Facts:
             return e.kind == "stored"
         if e.kind == "receive":
             return m.sender == e.server and m.term == e.term
-        # This message is sent only after the sender's state is on disk, so its arrival proves that
-        # the state was stored. The proof needs a unique message number. Without one, the message
-        # that arrived may be an identical one that was sent after a restart.
+        # The sender writes its state to disk before it sends this message. So if the message
+        # arrived, the state was stored. This holds only for a message with a unique number, because
+        # the sender may have sent an identical message after a restart.
         return m.number is not None and m in self._arrived
 
     def _message(self, e: RaftEvent, m: Message) -> None:
@@ -236,8 +236,8 @@ class Facts:
             if not spec.grants_after(first, to):
                 raise rules.second_vote(term, to, first, line).by(voter)
         if to != voter and self.setting.last_restart.get(to) == 0:
-            # A vote for `to` shows that `to` was a candidate and voted for itself. It never
-            # restarted, so it cannot have lost its own vote. Record that vote as final too.
+            # The candidate `to` must also have voted for itself. It never restarted, so it cannot
+            # have lost that vote. Record the candidate's own vote as final too.
             self.final[term].setdefault(to, (to, e.line))
 
     def _leads(self, e: RaftEvent, server: str, term: int) -> None:

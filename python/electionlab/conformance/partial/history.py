@@ -33,12 +33,12 @@ class History:
         #: For each term, the newest entry that the term's leader is known to have inherited from an
         #: earlier term.
         self._parent: dict[int, Entry] = {}
-        #: For each term, the last entry in the leader's log when it was elected. A term is absent
-        #: if that entry is not known exactly.
+        #: Maps each term to the last entry that its leader had when it won the election. A term is
+        #: left out if that entry is not known exactly.
         self._base: dict[int, Entry] = {}
-        #: For each term, `_most` holds an upper bound and `_fewest` a lower bound on the number of
-        #: entries that the leader inherited from earlier terms. Each value is (bound, input line
-        #: that proves the bound).
+        #: For each term, bounds on how many entries the leader inherited from earlier terms.
+        #: `_most` holds the upper bounds, and `_fewest` holds the lower bounds. Each bound is
+        #: paired with the input line that proves it.
         self._most: dict[int, tuple[int, int]] = {}
         self._fewest: dict[int, tuple[int, int]] = {}
         self._commits: dict[int, tuple[int, int]] = collections.defaultdict(lambda: (0, 0))
@@ -58,7 +58,7 @@ class History:
         return term in self._most and index > self._most[term][0]
 
     def newest(self, term: int, index: int, line: int = 0) -> Entry:
-        """Returns the newest known entry in the log of the leader of ``term``.
+        """Returns the newest entry that the leader of ``term`` is known to have.
 
         Only entries at or before ``index`` are considered.
         """

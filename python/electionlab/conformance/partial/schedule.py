@@ -34,8 +34,8 @@ class _Gap(NamedTuple):
     possible: bool = True
 
 
-#: A generator that keeps yielding while an event waits for its cause. Each yielded value is the
-#: violation to report if the cause never happens.
+#: A generator that yields repeatedly while an event waits for its cause. It yields the violation
+#: that will be reported if the cause never happens.
 _Wait = Iterator[BrokenRuleError]
 #: A condition that an event waits for, written as the tuple (method, *arguments). Calling the
 #: method returns a `_Wait`.
@@ -55,7 +55,7 @@ class Schedule:
         self._record, self._timelines = facts.record, facts.timelines
         self._quorums = spec.Quorums.of(facts.record)
         self._fixed = facts.record.voters if facts.record.fixed else None
-        # For each server, the input line of its latest event that has been added to the order.
+        # For each server, the input line number of the last event that was put in order.
         self._placed = dict.fromkeys(facts.record.servers, 0)
         # The input line of the event that is currently being added to the order.
         self._line = 0
@@ -70,10 +70,10 @@ class Schedule:
             before = dict(self._placed)
             waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
             if waits and before == self._placed:
-                # Every remaining server is waiting for a cause that cannot happen, so the run is
-                # invalid. Each server offers a violation, with the input line that blocks it.
-                # Report the violation whose blocking line comes last, because the other servers are
-                # stuck only as a consequence.
+                # Every remaining server waits for an event that cannot happen, so the run is
+                # invalid. Each server has a violation that names the input line that blocks it.
+                # Report the violation with the latest blocking line, because it causes the other
+                # violations.
                 raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
             runs = {server: runs[server] for server in waits}
             self._budget.spend(len(runs))
@@ -173,9 +173,9 @@ class Schedule:
         return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
 
     def _candidacy_gap(self, server: str, term: int) -> _Gap:
-        # A candidate may ask for votes before it has stored its new term and vote, so a crash can
-        # erase every sign that it ran. A server that restarts may therefore have run for election
-        # at any time.
+        # A server that restarts may have run for election at any time without leaving a record.
+        # This is because a candidate may ask for votes and then crash before it stores its new term
+        # and vote.
         restarts = self._timelines[server].last_restart
         return _Gap(0) if restarts else self._vote_gap(server, term, server)
 
@@ -203,8 +203,8 @@ class Schedule:
 
     def _compared_logs(self, e: RaftEvent, m: Message) -> _Wait:
         own = e.log_end
-        # The recorded event omits the term of the voter's last log entry. Use the term of the
-        # voter's last committed entry instead, because it is a lower bound.
+        # If the event omits the term of the voter's last log entry, use a lower bound instead. The
+        # lower bound is the term of the voter's last committed entry.
         if own is None and e.last and e.commit:
             own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
         while refusal := self._refusal(m.sender, m.term, m.receiver, own):
@@ -228,15 +228,15 @@ class Schedule:
         count = bisect.bisect(held, (term,))
         if count and held[count - 1][1].at:
             since, entry = held[count - 1]
-            # The voter had this entry in the earlier term `since`. A later leader without the entry
-            # could have overwritten it. So count the entry only if every leader since then had it
-            # too.
+            # The voter had this entry in the earlier term `since`. Count the entry only if all
+            # leaders from that term on had it too. A leader without the entry could have
+            # overwritten it.
             if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
                 yield entry
-        # The voter may be seen later in this term with an entry from an earlier term. Count that
-        # entry too. If the voter had the entry when it voted, counting it is correct. Otherwise the
-        # entry came from the winner, so it is no newer than the winner's log and cannot cause a
-        # false violation.
+        # Later in this term, the voter may hold an entry from an earlier term. It is safe to assume
+        # that the voter already had this entry when it voted. If the assumption is wrong, the entry
+        # came from the winner. The winner's log is then at least as new, so no false violation is
+        # reported.
         later = self._timelines[voter].holds.get(term)
         if later and later.term < term and self._leader(term) == to:
             yield later
@@ -258,8 +258,8 @@ class Schedule:
         leader, record = self._leader(term), self._record
         if leader and not (leader == record.leader and term == record.first_term):
             yield from self._won(term, leader)
-        # The recorded events mention log entries of this term, but not its leader. So wait until at
-        # least one server could have won the term.
+        # This term has log entries, but its leader is unknown. So wait until at least one server
+        # could have won the term.
         elif self._fixed and term > record.first_term:
             attempts = [self._won(term, server) for server in self._fixed[0]]
             while all(next(attempt, None) for attempt in attempts):
@@ -312,9 +312,10 @@ class Schedule:
 
     def _acknowledged(self, m: Message) -> _Wait:
         timeline, index = self._timelines[m.sender], m.at or 0
-        # Find the earliest point at which the sender can have sent this acknowledgement. From that
-        # point on, the sender must have all acknowledged entries until the term ends. In later
-        # terms it must still have the committed ones, but a new leader may replace the others.
+        # Find the earliest point at which the sender could have sent this acknowledgement. After
+        # sending it, the sender must keep all acknowledged entries until the term ends. In later
+        # terms, the sender must keep only the committed entries, because a new leader may replace
+        # uncommitted entries.
         kept = min(index, self._history.committed.get(m.term, 0))
         line = max(timeline.lasts_in[m.term].last_below(index), timeline.lasts.last_below(kept))
         gap = self._gap_in(m.sender, m.term, line)

@@ -18,9 +18,9 @@ from electionlab.conformance.partial.schedule import Schedule
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
-#: When the search finds a contradiction, it looks for the first event that cannot be explained. To
-#: save time, it first looks only this many events before and after the contradiction, which is
-#: usually enough.
+#: After a contradiction, the search looks for the first event that it cannot explain. To save time,
+#: it starts with a window of this many events on each side of the contradiction. This window is
+#: usually large enough.
 _NEAR = 3000
 
 
@@ -54,8 +54,8 @@ class _Search:
 
     def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
-        # The end index of the shortest failing slice of events found so far. A slice fails if no
-        # valid Raft run explains it.
+        # The index at which the shortest known failing slice ends. A slice of the events fails if
+        # no valid Raft run explains it.
         self._end = len(events)
         self._broken: BrokenRuleError
         self.elections: list[str] = []
@@ -73,7 +73,7 @@ class _Search:
         return False
 
     def narrow(self) -> None:
-        """Uses bisection to find the shortest prefix of the events that no valid run explains."""
+        """Finds the first event that makes the trace impossible, using binary search."""
         while True:
             place = bisect.bisect(self._events, self._broken.line, key=lambda e: e.line)
             start = max(0, place - _NEAR)

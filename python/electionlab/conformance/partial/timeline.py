@@ -1,4 +1,4 @@
-"""Indexes one server's recorded events, to find when it could have sent an unrecorded reply.
+"""Finds when a server could have sent a reply that is missing from the record.
 
 A server stores its vote or new entries on disk before it replies, so it still has them after any
 crash. An unrecorded reply must therefore come after the last recorded event in which the server
@@ -20,13 +20,14 @@ class Series:
     __slots__ = ("_lines", "values")
 
     def __init__(self) -> None:
-        #: The recorded values, oldest first. A value is dropped when a later value is smaller or
-        #: equal. The list is therefore sorted, so `last_below` can use binary search.
+        #: The recorded values, oldest first. Adding a value removes all earlier values that are
+        #: greater or equal. The list therefore stays sorted, and `last_below` can use binary
+        #: search.
         self.values: list[int] = []
         self._lines: list[int] = []
 
     def add(self, value: int | None, line: int) -> None:
-        """Records that the number had ``value`` at an input line. A value of None is ignored."""
+        """Records the value that was seen at an input line. Does nothing if ``value`` is None."""
         if value is not None:
             kept = bisect.bisect_left(self.values, value)
             self.values[kept:], self._lines[kept:] = [value], [line]
@@ -36,14 +37,14 @@ class Series:
         return value - self.values[-1] if self.values and value is not None else 0
 
     def last_below(self, value: int) -> int:
-        """Returns the last input line at which the number was below ``value``, or 0 if none."""
+        """Returns the last input line with a recorded value below ``value``, or 0 if none."""
         count = bisect.bisect_left(self.values, value)
         return self._lines[count - 1] if count else 0
 
 
 @dataclasses.dataclass(slots=True)
 class Campaign:
-    """The recorded facts about one server as the candidate, and then the leader, of one term.
+    """What the record shows about one server as candidate and as leader in one term.
 
     Attributes:
         ran: Its last line as candidate.
@@ -80,10 +81,10 @@ class Campaign:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
-        # Return the voters only if they are certainly the ones that were counted for this commit.
-        # They are the same in this event and the previous one, but they could have changed and
-        # changed back in between. That would need new log entries, so require that the commit
-        # includes no entry appended since the previous event.
+        # Return the voters only if they certainly applied to this commit. This event and the
+        # previous event show the same voters, but the voters could have changed and changed back in
+        # between. Such changes add log entries. So require that the commit includes no entry added
+        # since the previous event.
         return e.voters if commit <= (before.last or 0) else None
 
 
@@ -121,7 +122,7 @@ class ServerTimeline:
         self._leading: int | None = None
 
     def has_left(self, term: int, line: int) -> bool:
-        """Whether the server has stored a term higher than ``term`` by input line ``line``."""
+        """Whether the server has stored a term above ``term`` at or before input line ``line``."""
         later = bisect.bisect(self._durable_terms, (term + 1, 0))
         return later < len(self._durable_terms) and self._durable_terms[later][1] <= line
 
@@ -164,9 +165,9 @@ class ServerTimeline:
         campaign, commit, m = self.campaigns[term], e.commit, e.message
         sends = m and (e.kind, m.kind) == ("send", "AppendEntries")
         if commit is None and sends and m and m.commit is not None:
-            # An electionlab trace may list a commit first and then a message that was queued before
-            # that commit. Such a message carries an outdated commit index, so use the server's
-            # latest recorded commit index if that is higher.
+            # In an electionlab trace, a message can be queued before a commit but listed after it.
+            # The message's commit index is then outdated. So use the server's latest commit index
+            # if it is higher.
             commit = max(m.commit, self._commits.get(term, 0))
         again = campaign.led and (e.role == "candidate" or self._leading != term)
         if again or campaign.lasts.change(last) < 0 or campaign.commits.change(commit) < 0:

@@ -29,18 +29,18 @@ _KINDS = {
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
 _EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
-#: The names of the etcd trace events that may show a longer Raft log than the server's previous
-#: event did. If any other event shows a longer log, trace lines are missing.
+#: Only these etcd trace events may show that a server's Raft log has grown since its previous
+#: event. If any other event shows a longer log, trace lines are missing.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
-#: The etcd trace events that a server logs only after it has received a reply. Each event's name
-#: maps to a tuple: first the kind of reply, then the events that may come directly before it in a
+#: Each key is an etcd trace event that can happen only after a reply has arrived. Its value starts
+#: with the kind of reply. The remaining items are the events that may directly precede the key in a
 #: complete trace.
 _CAUSES = {
     "BecomeLeader": ("VoteReply", "ReceiveRequestVoteResponse"),
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
-#: The number of signs of missing lines that a single wrong trace line can produce. If the reader
-#: finds more signs than this, it assumes that even restarts may be missing from the trace.
+#: A single wrong trace line can make the reader report up to this many gaps. If the reader finds
+#: more gaps, it assumes that any event may be missing from the trace, even a restart.
 _FEW_GAPS = 2
 
 
@@ -59,8 +59,8 @@ def read(lines: Iterable[bytes]) -> Record:
         try:
             row = json.loads(text[start:].decode(errors="replace"))
         except (ValueError, RecursionError):
-            # A line without a newline is the last line of the file, and was cut short when the
-            # process died. Only a complete line that fails to parse counts as damaged.
+            # Report the line as damaged only if it ends with a newline. Otherwise it is the file's
+            # last line, which was cut short when the process died.
             if text.endswith(b"\n"):
                 reader.gaps.append((line, "is damaged"))
             continue
@@ -120,7 +120,7 @@ def _second_cluster(events: list[RaftEvent]) -> int:
 
 
 class _Reader:
-    """Collects the events of an etcd trace, and the signs that lines are missing."""
+    """Collects the events of an etcd trace, and any evidence of missing lines."""
 
     def __init__(self) -> None:
         self.events: list[RaftEvent] = []
@@ -130,8 +130,8 @@ class _Reader:
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, RaftEvent] = {}
-        # For each server, the request that it has received but not yet answered. Each value is (the
-        # request, whether Raft requires an answer).
+        # Maps each server to the request that it has received but not yet answered. A flag next to
+        # the request says whether Raft requires an answer.
         self._unanswered: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
         self._sent: set[Message] = set()
@@ -213,16 +213,15 @@ class _Reader:
         elif kind == "VoteReply":
             m, needed = Message(*head, ok), (ok,)
             if sends and ok and other != e.server:
-                # etcd traces a granted vote's reply before it updates its own `vote` field. So the
-                # field in this trace line is out of date. Ignore it.
+                # Ignore the vote in this trace line, because it is out of date. When etcd grants a
+                # vote, it logs the reply before it updates its `vote` field.
                 e.vote = None
         else:
             m = Message(*head)
         e.kind, e.message = "send" if sends else "receive", m
-        # `durable` means that the message is sent only after the sender's state is on disk. etcd
-        # guarantees this only for vote replies and append replies. Even these are not guaranteed
-        # when a leader sends them to another server, because a leader may send before its disk
-        # write ends.
+        # A message is `durable` if its sender writes its state to disk before sending it. In etcd,
+        # only vote replies and append replies are durable. A leader's replies to other servers are
+        # not, because a leader may send before its disk write ends.
         e.durable = kind in ("VoteReply", "AppendReply") and (
             e.role != "leader" or other == e.server
         )
@@ -255,7 +254,7 @@ class _Reader:
             (replies.add if e.kind == "send" else replies.discard)(m)
 
     def _answers(self, reply: Message, request: Message) -> bool:
-        """Whether ``reply`` can be the answer to ``request``, which the server received last.
+        """Whether ``reply`` can be the answer to ``request``, the last request received.
 
         If the result is False, the reply belongs to another request, and the trace lacks the line
         in which that request arrived.

@@ -27,9 +27,9 @@ _NEEDED = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
-#: An electionlab trace does not contain the servers' Raft logs, but the protocol writes a trace
-#: note whenever a log, role or vote changes. This table maps the id of each such note to a pair:
-#: the kind of change, and the note's field that holds the term, index or node.
+#: Maps the id of a trace note to a pair: (the kind of change, the name of the field with the term,
+#: index or node). The protocol writes these notes when a log, role or vote changes. They are needed
+#: because an electionlab trace does not contain the servers' Raft logs.
 _NOTES = {
     "adopts_term": ("follower", "term"),
     "leads_term": ("leader", "term"),
@@ -81,9 +81,9 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     if record.gap:
         record.missing = "restarts"
         if '"action": "duplicate"' in json.dumps(header):
-            # The network in this run duplicates messages, and some trace rows are missing. If the
-            # row that sends a message is missing, a later duplicate looks like a new message from
-            # that server. Send events are therefore unreliable, so ignore them all.
+            # Ignore all send events, because they are unreliable in this run. The network
+            # duplicates messages, and some trace rows are missing. If the row for the original send
+            # is missing, a duplicate looks like a new message.
             for e in record.events:
                 if e.kind == "send":
                     e.kind, e.message = "state", None
@@ -153,8 +153,8 @@ class _Reader:
         #: Each server's disk writes since its last start, as (completion time, line in the trace
         #: file).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
-        #: The restart events of servers that lost their disk, by server. Such a restart is treated
-        #: as a crash until the server reports a term again, and is then removed from this dict.
+        #: Maps each server that lost its disk to its restart event. The server counts as crashed
+        #: until it reports a term again. Its entry is then removed.
         self._retired: dict[str, RaftEvent] = {}
         self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
@@ -206,9 +206,9 @@ class _Reader:
             e.kind = "write"
             self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
         elif kind == "violation" and "note" not in row and row.get("invariant") in RULES:
-            # The simulator reported a broken invariant. Keep the report only if it has no "note"
-            # field. A report with a note is about two leaders, which the check also finds from the
-            # other trace rows.
+            # The simulator reported a broken invariant. Ignore reports that have a "note" field.
+            # They say that there were two leaders, and the check finds this in the other trace rows
+            # anyway.
             e.kind, e.detail = "broken", row["invariant"]
         return e.kind != "state" or e.role is not None
 
@@ -289,8 +289,8 @@ class _Reader:
                 self._gap(e.line, "receives a message that no earlier line sends")
             return True
         if m.number in self._sent and m.number is not None:
-            # Skip this trace row, because it is a duplicate that the network made of an earlier
-            # message.
+            # Skip this row, because the network duplicated the message and the first copy was
+            # already read.
             return False
         self._sent.add(m.number)
         for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):

@@ -122,7 +122,7 @@ class Calibration:
 
     @property
     def limit(self) -> float:
-        """The largest Kolmogorov-Smirnov distance from the real downtimes that chance can explain.
+        """The largest `distance` between real and simulated downtimes that chance can explain.
 
         A correct model stays below this distance in 95% of cases.
 

@@ -218,7 +218,7 @@ def measure_etcd_lease(
     *, contenders: int = 3, kills: int = 50, ttl_s: int = 2, election_ms: int = 1000, seed: int = 1,
     progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Lets clients elect a leader through a real etcd's leases, and kills each leader in turn.
+    """Measures failovers with real etcd leases by repeatedly killing the leading client.
 
     Raises:
         ValueError: An argument is out of range.
@@ -239,7 +239,7 @@ def measure_etcd_lease(
 
 
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured downtimes of an election through etcd's leases with simulated ones.
+    """Compares the measured and simulated downtimes of an election that uses etcd leases.
 
     The simulation uses the settings in ``measured``.
 
@@ -288,7 +288,7 @@ def measure_zk_session(
 
 
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Compares the measured downtimes of an election through ZooKeeper with simulated ones.
+    """Compares the measured and simulated downtimes of a ZooKeeper-based election.
 
     The clients hold leadership through their ZooKeeper sessions. The simulation uses the settings
     in ``measured``.

@@ -106,9 +106,9 @@ class Processes:
         ports: list[int] = []
         while len(ports) < count:
             address = ("127.0.0.1", 20_000 + secrets.randbelow(12_000))
-            # Bind the UDP port with this number and keep it bound, as a lock on the number. Other
-            # `Processes` objects cannot bind that UDP port, so they skip the number. The TCP port
-            # is only tested and then released, so that the server can use it.
+            # Reserve the port number by keeping its UDP port bound. Other `Processes` objects then
+            # fail to bind it and skip the number. Bind the TCP port only to test that it is free,
+            # and release it for the server.
             with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
                 try:
                     udp.bind(address)

@@ -29,9 +29,9 @@ _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
 
 def _inode(port: int, to_port: int) -> str:
     """Returns the inode of the loopback socket from ``port`` to ``to_port``, or "" if none."""
-    # First ask the kernel for just this one socket (see sock_diag(7)). Reading /proc/net/tcp is
-    # only the fallback, because it is slow and blocks the proxy. A member that keeps reconnecting
-    # would then delay the traffic of all other members.
+    # First ask the kernel for just this one socket (see sock_diag(7)). Read /proc/net/tcp only as a
+    # fallback, because that is slow and blocks the proxy. If every lookup read that file, a member
+    # that keeps reconnecting would delay all other members.
     with (
         contextlib.suppress(OSError, AttributeError),
         socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,

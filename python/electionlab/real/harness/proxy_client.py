@@ -18,7 +18,7 @@ Direction = tuple[int, int]
 
 
 class ProxiedLinks:
-    """A client of the TCP proxy process, through which links can be cut and healed.
+    """Tells the TCP proxy process to cut or heal links.
 
     Args:
         processes: Starts and stops the proxy.

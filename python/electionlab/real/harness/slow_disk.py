@@ -33,8 +33,8 @@ _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 #: The fields that are read from the kernel's struct seccomp_notif: the notification id, the calling
 #: thread's id, and the system call's first argument (the file descriptor).
 _NOTIFICATION = struct.Struct("=QI20xQ40x")
-#: How often the process that delays fsync calls rereads the delay from its file, in seconds.
-#: Because of this rereading, a new delay also applies to calls that are already waiting.
+#: The time in seconds between two reads of the file that holds the fsync delay. The file is read
+#: repeatedly so that a new delay also applies to fsync calls that are already waiting.
 _POLL_S = 0.02
 
 
@@ -57,8 +57,9 @@ def _intercept_syncs() -> int:
     if system.sysname != "Linux" or system.machine not in _CALLS:
         sys.exit(f"write_delay_ms needs Linux on {' or '.join(_CALLS)}")
     architecture, seccomp, fsync, fdatasync = _CALLS[system.machine]
-    # This BPF program reports fsync and fdatasync, and allows all other system calls. Each
-    # instruction is (operation, instructions to skip if true, to skip if false, operand).
+    # This BPF program intercepts fsync and fdatasync, and allows all other system calls. Each
+    # instruction is (operation, skip_if_true, skip_if_false, operand). The two skip values say how
+    # many instructions to skip.
     program = [
         (_LOAD, 0, 0, 4),
         (_JUMP_IF_EQUAL, 0, 3, architecture),

@@ -46,9 +46,8 @@ class Supervisor:
         """
         if self._prctl is not None:
             self._prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        # The prctl call makes the kernel kill this child when the supervisor dies, but only if the
-        # supervisor is still alive at the call. A parent id of 1 means that the supervisor has
-        # already died, so exit now.
+        # Exit if the supervisor has already died, which a parent id of 1 shows. The prctl call
+        # above makes the kernel kill this child only if the supervisor dies after the call.
         if os.getppid() == 1:
             os._exit(1)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -121,8 +120,9 @@ class Supervisor:
         buffered = b""
         while True:
             readable, _, _ = select.select([0], [], [], _POLL_S)
-            # A changed parent id means that the original parent has exited. Waiting for the end of
-            # input is not enough, because a fork of the parent may keep the pipe open.
+            # Check whether the parent has exited, which changes this process's parent id. The input
+            # may not end when the parent exits, because a fork of the parent may keep the pipe
+            # open.
             if os.getppid() != self.parent:
                 return
             if not readable:

@@ -131,9 +131,9 @@ class EtcdElection:
             self._open_session()
         self._key = f"{self.prefix}{int(self._lease):x}"
         put = {"key": to_json(self._key), "value": to_json(self.name), "lease": self._lease}
-        # Put our key only if it is absent (step 1 in the module docstring). If an earlier attempt
-        # has already created the key, this contender thus keeps its place in the queue for
-        # leadership.
+        # Put our key only if it is absent (step 1 in the module docstring). An earlier attempt may
+        # have created the key already, and this contender should then keep its place in the queue
+        # for leadership.
         answer = self.gateway.call(
             "kv/txn",
             {

@@ -1,4 +1,6 @@
-"""Election code with mistakes from published examples. Each can elect several leaders, or none.
+"""Faulty election code from published examples.
+
+Each example can elect several leaders, or none.
 
 The mistakes are deliberate. You can use these snippets in a `Contest` in place of the correct
 recipes.

@@ -86,7 +86,7 @@ def _moment(subject: Subject, seed: int) -> float:
 
 
 def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: int) -> float:
-    """Counts the messages of a failover with the protocol's periodic polling switched off.
+    """Counts the messages of a failover while the protocol's periodic polling is off.
 
     Counting ends at the election instead of at agreement, because without polling some nodes never
     learn who the new leader is.
@@ -120,9 +120,9 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
     downtime_ms = cluster.now - crashed
-    # If the run above waited for agreement, the failover is over, so handle only the remaining
-    # events of this instant. If the run stopped as soon as a leader was elected, continue for ten
-    # message delays, so that the messages in flight arrive.
+    # If the nodes already agree on the leader, the failover is over, so handle only the remaining
+    # events of this instant. Otherwise run for ten more message delays, so that the messages in
+    # flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
@@ -197,7 +197,7 @@ def first_messages(
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:
-    """Returns ways to arrange node ids on a ring that make ring elections send many messages.
+    """Returns orders of node ids on a ring for which elections need many messages.
 
     Each order is the worst case, or nearly the worst case, for some ring algorithm.
 
@@ -216,8 +216,8 @@ def _number(value: float | None) -> float:
     return math.nan if value is None else float(value)
 
 
-#: The candidate growth functions f(n), by name. Each is fitted to the measured cost of an election
-#: with n nodes.
+#: The functions f(n) that are fitted to the measured cost of an election with n nodes. The keys are
+#: their names.
 ORDERS: dict[str, Callable[[Any], Any]] = {
     "log n": np.log2,
     "n": lambda n: n,
@@ -227,9 +227,9 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-# Several growth functions, such as n and n log n, are fitted to the measured costs. A function
-# counts as nearly as good as the best one if its squared error is at most this many times the best
-# one's. With ten cluster sizes, chance alone exceeds this ratio about 5 % of the time.
+# Several growth functions, such as n and n log n, are fitted to the measured costs. A fit counts as
+# close to the best fit if the ratio of their squared errors is at most `_CLOSE`. With ten cluster
+# sizes, noise alone produces a larger ratio about 5 % of the time.
 _CLOSE = 3.0
 
 

@@ -125,7 +125,7 @@ def _drift(given: FaultContext) -> dict[str, Any]:
 
 
 def _within(given: FaultContext, name: str) -> tuple[random.Random, float, int]:
-    """Draws the time and the target of a fault in a protocol that elects only once.
+    """Picks a random time and target for a fault, in a protocol that elects only once.
 
     Returns the random generator, a time in ms within the election's usual duration, and a member's
     number.

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-#: A statistic as (value, lower limit, upper limit, runs with a value, runs without a value).
+#: A statistic as a tuple. It holds the estimate, its lower and upper limits, and the numbers of
+#: runs that did and did not produce a value.
 Estimate = tuple[float, float, float, int, int]
 
 

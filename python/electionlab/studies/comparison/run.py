@@ -218,7 +218,7 @@ class Comparison:
         return ""
 
     def _failed(self, protocol: str) -> str:
-        """Returns a text that counts the protocol's elections and failovers that timed out.
+        """Returns a text that says how many elections and failovers timed out.
 
         Only the runs without faults (apart from the leader's crash) are counted.
         """

@@ -133,7 +133,7 @@ class ProtocolBenchmark:
         self._plan.step()
 
     def _second_cost(self) -> Growth | None:
-        """Measures how the message count grows with the cluster size in a protocol's special case.
+        """Measures the message count at several cluster sizes, for a special case.
 
         The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
         """
@@ -168,7 +168,7 @@ class ProtocolBenchmark:
     def _under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
     ) -> None:
-        """Measures uniqueness, liveness and the other requirements under one kind of fault."""
+        """Measures how well the protocol meets each requirement under one kind of fault."""
         plan, subject, context = self._plan, self.subject, self._context(end_ms)
         found = self._each(
             lambda seed: trial(
@@ -180,7 +180,7 @@ class ProtocolBenchmark:
         plan.step()
 
     def _endings(self) -> None:
-        """Measures how many leaders remain after each kind of fault, for a one-shot protocol.
+        """For a one-shot protocol, counts the leaders that remain after each kind of fault.
 
         A one-shot protocol holds a single election and never replaces its leader.
         """

@@ -154,7 +154,9 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
 def ending(
     subject: Subject, fault: str, nodes: int, election_ms: float, patience_ms: float, seed: int
 ) -> dict[str, float]:
-    """Injects a fault into a protocol that elects only once, and reports how the run ends.
+    """Injects a fault into a run and reports how the run ends.
+
+    This is for protocols that elect a leader only once.
 
     Args:
         subject: The protocol to run.

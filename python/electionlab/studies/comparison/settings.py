@@ -70,9 +70,9 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 }
 
 
-# For each protocol whose nodes poll for the leader, the options that switch polling off. The
-# comparison counts a failover's messages with these options, because a routine poll that is already
-# in flight can discover the new leader and so make the failover look too cheap.
+# The options that switch off polling, for each protocol whose nodes poll for the leader. The
+# comparison uses them when it counts the messages of a failover. Otherwise a poll that was sent
+# before the failover could find the new leader, and the count would be too low.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
 # These ring algorithms run on FIFO links, because their papers assume that messages arrive in
 # order.

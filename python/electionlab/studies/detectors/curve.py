@@ -70,8 +70,8 @@ def _line(
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
     rate = intervals.of_rate(mistakes, seconds)
-    # The mean duration of a false alarm and the detector's accuracy get a confidence interval only
-    # if there were at least five false alarms. With fewer, the intervals are NaN.
+    # The confidence intervals for accuracy and for mean false alarm duration need at least five
+    # false alarms. With fewer, both intervals are NaN.
     nothing = math.nan, math.nan
     few = total < 5
     lasting = nothing if few else intervals.of_ratio(suspected, mistakes)

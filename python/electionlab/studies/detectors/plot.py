@@ -100,7 +100,7 @@ def draw_detector_curve(
 
 
 def _lowest(curve: DetectorCurve) -> float:
-    """Returns the smallest positive false alarm rate in the plot, from which the y axis is scaled.
+    """Returns the smallest positive false alarm rate, which is used to scale the y axis.
 
     The upper confidence limits of the rates count too.
     """

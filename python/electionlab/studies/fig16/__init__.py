@@ -157,8 +157,8 @@ def published() -> dict[str, Published]:
     for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
         curve, mass = row["range_ms"], float(row["mass"])
         if curve in curves:
-            # The timeout range 150-300 appears in both panels of the figure with the same
-            # quantiles, so skip its second row in the file.
+            # Skip the second row for the timeout range 150-300. Both panels of the figure show that
+            # range, with the same quantiles.
             continue
         curves[curve] = Published(
             curve=curve,

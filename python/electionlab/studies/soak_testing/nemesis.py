@@ -239,8 +239,8 @@ def fault_schedule(
             found.append((now + draw.lasting(), undo))
         if diskless and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
-    # Add one more fault near the end, without a repair of its own. This fault is still active when
-    # `final_repairs` repairs everything, so the run also tests recovery from that last repair.
+    # Add one more fault near the end, and leave it active. The run then also tests whether the
+    # cluster recovers after `final_repairs` removes the fault.
     if chosen and not diskless:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}

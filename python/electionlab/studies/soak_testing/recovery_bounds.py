@@ -121,9 +121,9 @@ def _swim(o: Options, n: int, faults_ms: float) -> float:
 
 
 def _omega(o: Options, n: int, faults_ms: float) -> float:
-    # The Omega detector starts with the timeout t, and adds s to it after each false suspicion.
-    # Each false suspicion takes a whole timeout, so the timeout can grow only so far in
-    # `faults_ms`. The square root below is that maximum.
+    # The Omega detector's timeout starts at t and grows by s after each false suspicion. Each false
+    # suspicion takes a whole timeout, so only a limited number of them fit into `faults_ms`. The
+    # square root below is the largest timeout that can result.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
@@ -133,7 +133,7 @@ def _paxos(o: Options, n: int, faults_ms: float) -> float:
 
 
 class Guarantee(NamedTuple):
-    """A protocol's time limit for recovering from faults, and the faults it need not tolerate.
+    """How fast a protocol must recover from faults, and which faults are exempt.
 
     Attributes:
         within_ms: Computes the time from the end of the faults until all nodes agree, given the

@@ -43,24 +43,23 @@ from electionlab.studies.soak_testing.nemesis import (
 )
 from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES, agreement_ms
 
-#: Each run of a soak test injects faults for this many ms, or for 1.5 times the protocol's recovery
-#: time limit, whichever is longer.
+#: How long each run of a soak test injects faults, in ms. If 1.5 times the protocol's recovery time
+#: limit is longer, that time is used instead.
 FAULTS_MS = 10_000.0
 #: A cluster counts as recovered once all nodes have followed the same leader for this many ms
 #: without a break.
 STABLE_MS = 1000.0
-#: The cluster sizes that `soak` tests if it is given a function from a size to a protocol, instead
-#: of one protocol of a fixed size.
+#: The cluster sizes that `soak` tests if the caller passes a function instead of a protocol. The
+#: function builds the protocol for each size.
 SIZES = (2, 3, 4, 5, 6, 7)
 #: The maximum number of runs of one fault schedule. The runs have the same faults, but different
 #: random timeouts and message delays.
 MAX_RUNS = 40
 #: The maximum number of fault schedules in one batch.
 MAX_BATCH = 20
-#: Decides how often each fault schedule is repeated. A schedule gets one run for every
-#: _FAULTS_PER_RUN faults that the whole soak test is to inject, but at least 1 and at most MAX_RUNS
-#: runs. A short test thus repeats each schedule only a few times, and still tries many different
-#: schedules.
+#: Sets how many times each fault schedule runs. The count is the soak test's planned number of
+#: faults divided by this constant, limited to the range 1 to MAX_RUNS. So a short test has few
+#: repeats and can still try many schedules.
 _FAULTS_PER_RUN = 5000
 
 #: Maps each kind of action that counts as a fault to its name in the soak test's report.
@@ -69,10 +68,10 @@ _INJECTED = {
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
 }  # fmt: skip
-#: The kinds of actions that change a setting of a link, node, disk or clock. The same kind of
-#: action both injects and repairs such a fault, so the engine's counters include the repairs. The
-#: soak test therefore counts these faults in its own fault schedule. That count is exact, because
-#: these actions always take effect.
+#: The actions that change a setting of a link, node, disk or clock. These actions both inject and
+#: repair faults, so the engine's counters would count repairs as faults. The soak test counts the
+#: entries in its own fault schedule instead. The result is exact, because these actions always take
+#: effect.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
@@ -108,7 +107,7 @@ class _Schedule:
 
     @property
     def actions(self) -> list[Action]:
-        """All faults and repairs, sorted from latest to earliest as the engine stores them."""
+        """All faults and repairs, latest first. The engine stores them in the same order."""
         return [
             *final_repairs(self.protocol, self.actors, self.faults, self.faults_ms),
             *self.faults,
