@@ -5,7 +5,7 @@
 no leader for 20 s
 with five managers: 163 ms
 
-`python dev/generate/public_reports.py` runs all of them, and updates the page and its figures.
+`python dev/generate/report_images.py` runs all of them, and updates the page and its figures.
 """
 
 from __future__ import annotations

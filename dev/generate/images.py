@@ -3,7 +3,7 @@
 
     python dev/generate/images.py [runs] [cases] [checker] [measured] [reproductions] [compare]
 
-Without arguments it draws all of them. See also gallery.py, public_reports.py, screenshots.py and
+Without arguments it draws all of them. See also gallery.py, report_images.py, screenshots.py and
 bench/accuracy/calibration.py.
 """
 

@@ -14,9 +14,7 @@ from tests.support import ROOT
 
 
 def _writer() -> Any:
-    spec = importlib.util.spec_from_file_location(
-        "reports", ROOT / "dev/generate/public_reports.py"
-    )
+    spec = importlib.util.spec_from_file_location("reports", ROOT / "dev/generate/report_images.py")
     assert spec is not None
     assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)
@@ -30,7 +28,7 @@ TEXT = reports.PAGE.read_text(encoding="utf-8")
 
 def test_the_documented_numbers_of_public_reports_match_the_simulations() -> None:
     said, measured = TEXT.splitlines(), reports.filled(TEXT).splitlines()
-    assert said == measured, "run dev/generate/public_reports.py"
+    assert said == measured, "run dev/generate/report_images.py"
 
 
 def test_the_docs_have_one_row_for_each_reproduced_report_in_order() -> None:
@@ -43,6 +41,4 @@ def test_the_docs_have_one_row_for_each_reproduced_report_in_order() -> None:
 @pytest.mark.parametrize("name", reports.SHOWN)
 def test_the_images_show_the_current_runs(name: str) -> None:
     with Image.open(reports.IMAGES / f"{name}.png") as picture:
-        assert picture.info["Comment"] == reports.runs_of(name), (
-            "run dev/generate/public_reports.py"
-        )
+        assert picture.info["Comment"] == reports.runs_of(name), "run dev/generate/report_images.py"
