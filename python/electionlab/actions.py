@@ -338,7 +338,7 @@ def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
 def _message(
     message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
 ) -> dict[str, Any]:
-    """Returns the part of an action that identifies a message in flight, such as one to drop."""
+    """Returns the fields that tell an action which message in flight it applies to."""
     if isinstance(message, str):
         ends = {"sender": sender, "receiver": receiver}
         return {"message": message} | {

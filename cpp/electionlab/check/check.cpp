@@ -143,8 +143,8 @@ void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>&
     }
 }
 
-// Returns the nodes that a request singles out, such as the initial leader. These nodes are not
-// interchangeable with the others, so symmetry reduction must not permute them.
+// Returns the initial leader and every member that receives a command or is named in one. These
+// nodes are not interchangeable with the others, so symmetry reduction must not permute them.
 std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description& protocol,
                                  NodeId members) {
     std::vector<NodeId> pinned{request.initial_leader};

@@ -267,7 +267,8 @@ class Calendar {
 
     // The keys of the current bucket. The earliest key of the whole queue is always among them.
     KeyHeap near_;
-    // The entries of the buckets' linked lists. An event's entry is at index `QueueKey::slot()`.
+    // Each bucket is a linked list of keys. This array stores the elements of all those lists,
+    // indexed by `QueueKey::slot()`.
     std::vector<Link> links_;
     // The head of each bucket's linked list, as an index into `links_`.
     std::vector<std::uint32_t> heads_;

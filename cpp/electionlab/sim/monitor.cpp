@@ -304,11 +304,10 @@ void Monitor::set_leader(NodeId node, Epoch epoch) {
     gave_up_ = false;
 }
 
-// Called when the most recent leader stops acting as leader. Sets `gave_up_` if the leader crashed
-// or stepped down by itself, so that the next election is not counted in `false_elections`. A
-// leader that was paused or forced out has not given up. A leader counts as forced out if it saw a
-// newer epoch. In a protocol without epochs, it counts as forced out if another node is a
-// candidate.
+// Called when the most recent leader stops acting as leader. If it crashed or stepped down
+// voluntarily, sets `gave_up_`, so that the next election is not counted in `false_elections`. A
+// pause does not count as stepping down. Stepping down is involuntary if the leader saw a newer
+// epoch or, in a protocol without epochs, if another node is a candidate.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
     const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);

@@ -316,8 +316,9 @@ def _size(record: ClusterLog) -> int:
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)
     # `count` may be too high, because the logs may name the same member once by address and once by
-    # id. The winner of the last election logged how many votes made a majority. If a cluster of
-    # `count` members has a different majority, compute the size from the logged votes.
+    # id. So check `count` against the last election, whose winner logged the number of votes it
+    # needed. If that number is not `count // 2 + 1`, derive the cluster size from the logged number
+    # instead.
     if record.form is HASHICORP:
         tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
         if tallies and count // 2 + 1 != int(tallies[0]):

@@ -425,7 +425,11 @@ def _briefly_cut(case: Incident) -> Verdict | None:
 
 
 def _campaigned_unheard(case: Incident) -> bool:
-    """Whether the vote requests of at least half the members failed to reach the old leader."""
+    """Whether the old leader missed the vote requests of at least half the members.
+
+    A request counts as missed unless it arrived within one timeout after its sender suspected the
+    old leader.
+    """
     heard = case.own.all("asked", case.noticed - case.slack, case.elected)
     unheard = [
         member for member, suspicion in case.suspicions.items()

@@ -812,8 +812,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # Call `check` only to get a `CheckResult`, which can build the graph. `graph` explores the
-    # states itself, so the progress callback stops `check` immediately.
+    # `CheckResult.graph` explores the states itself, so `check` is needed only to create the
+    # `CheckResult`. The progress callback returns False to cancel the search at once.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(max_states)
 

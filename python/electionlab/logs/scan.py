@@ -31,8 +31,9 @@ _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
 
-#: A log line that contains a keyword, as (line number, keyword, text of the line, text that follows
-#: the line).
+#: A log line that contains a keyword. The fields are the line number, the keyword, the line and the
+#: text after the line. The last field is empty except in ZooKeeper logs, where the next line may
+#: name a Java exception.
 _Hit = tuple[int, str, bytes, bytes]
 
 

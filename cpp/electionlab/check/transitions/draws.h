@@ -29,9 +29,8 @@ constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
     return {unmix64(part * choice + part / 2) - (index + 1) * golden_gamma};
 }
 
-/// One random draw by a node. The draw reads the value at position `index` of the node's random
-/// stream. The range of 64-bit values is divided into `choices` equal parts, and `choice` is the
-/// part that contains the value.
+/// One random draw by a node. The draw has `choices` equally likely outcomes, and `choice` is the
+/// one that occurred. `index` is the draw's position in the node's random stream.
 struct Draw {
     NodeId node = no_node;
     std::uint32_t life = 0;  ///< how many times the node had crashed before the draw

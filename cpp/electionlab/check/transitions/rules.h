@@ -100,7 +100,7 @@ struct GivenCommand {
 /// twice. The first rerun moves all clocks and timestamps forward. The second rerun makes
 /// timestamps of 0 even older. If a result differs, `Rules::reads_clock` becomes true.
 struct Clocks {
-    /// For each member and service, how far its clock advances in one tick.
+    /// For each member and service, how much local time passes in one tick.
     std::vector<Duration> step{};
     Duration longest_delay{};  ///< longest message delay, measured on the fastest clock
     /// The maximum age of a timestamp. All clocks stay fixed at this value. By default it is

@@ -677,10 +677,9 @@ struct RaftExtensions : RaftMessages {
         if (m.term < s.disk.current_term) {
             effects.note("[rejects_stale_leader] rejects a leader with the stale term {term}",
                          m.term);
-            // The heartbeat is from an old term, so reply with round 0 instead of the heartbeat's
-            // round. The sender may be the leader of this node's term when the reply arrives.
-            // Rounds restart at 1 in every term, so the sender could mistake an old round for a
-            // current round.
+            // Reply with round 0, because the heartbeat is from an old term. By the time the reply
+            // arrives, the sender may have been re-elected in this node's term. Rounds restart at 1
+            // in every term, so the sender could mistake the old round for a current one.
             return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
         }
         Election::follow(s, ctx, from, effects);

@@ -387,7 +387,7 @@ def _play_paused(seed: int, runs: int) -> Findings:
 
 
 def _mid_job(name: str, seed: int) -> int:
-    """Finds a seed with which the leader is paused in mid-job and later makes a stale write.
+    """Returns a seed for which, without fencing, the leader pauses and then makes a stale write.
 
     The search starts at `seed`, and returns `seed` itself if it finds none.
     """
