@@ -114,7 +114,7 @@ group_slow() {
 
 group_docs() {
     setup_docs
-    run_pytest tests/docs
+    run_pytest --dist loadfile tests/docs  # so that only one worker builds the site
 }
 
 group_accuracy() { run_pytest tests/accuracy; }
@@ -146,7 +146,7 @@ group_instructions() {
 group_browser() {
     setup_docs
     setup_browser
-    run_pytest -n $((cores + 1)) tests/browser
+    run_pytest -n $((cores + 1)) --dist loadfile tests/browser
 }
 
 group_servers() {
@@ -195,9 +195,11 @@ finish_background() {
     background=
 }
 
-prepare_lint() {
+prepare_python() {
     setup_test_packages
-    python -m mypy  # fills its cache
+    # These fill the caches of mypy, Python's bytecode and Matplotlib's fonts.
+    python -m mypy
+    python -c 'import hypothesis, matplotlib.pyplot, pandas, pytest, scipy.stats'
 }
 
 # Lowers the priority of this process group, so that it only uses a core that the tests leave idle.
@@ -231,7 +233,7 @@ trap '[ -z "$background" ] || kill -- "-$background" 2>/dev/null || true' EXIT
 
 # Work for one core only is done beside the other groups, where it costs less time.
 if [ "${groups[0]}" = cpp ] && among lint "${groups[@]}"; then
-    in_background prepare_lint
+    in_background prepare_python
     needed_by="python tour lint ${full[*]}"
 elif [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
     setup_catch2

@@ -22,6 +22,7 @@ from tests.browser.views import (
     expect_role,
     expect_text,
     play_until,
+    play_until_shown,
     skip_to,
 )
 from tests.wasm.comparison import DRIVER, differences, requests_as_json
@@ -187,7 +188,7 @@ def test_a_page_opens_a_trace_from_python_unless_it_was_altered(browser: Any, sa
             ("hello", "not a trace file"),
             (text.replace(cluster.trace.hash, "0" * 16), "the trace was altered"),
             (text.replace('"step": 2,', '"step": 3,'), "its rows differ"),
-            (text, f"etcd, seed {cluster.seed}"),
+            (text, f"etcd_recipe, seed {cluster.seed}"),
         ):
             file.write_text(content, encoding="utf-8")
             with page.expect_file_chooser() as chooser:
@@ -215,7 +216,7 @@ def test_in_every_story_a_node_can_be_crashed_and_the_crash_undone(
             page.click(".el-skip")
             page.click(".el-skip")
             page.click("[data-node='1']")
-            page.wait_for_selector("[data-node='1'][aria-label*=crashed]")
+            play_until_shown(page, "[data-node='1'][aria-label*=crashed]")
             page.click("text=Undo")
-            page.wait_for_selector("[data-node='1']:not([aria-label*=crashed])")
+            play_until_shown(page, "[data-node='1']:not([aria-label*=crashed])")
         assert not watched.errors

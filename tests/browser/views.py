@@ -70,3 +70,8 @@ def play_until(page: Any, text: str) -> None:
     """Advances a paused clock in small steps, until the sentence contains the text."""
     clock = page.locator("body").page.clock  # this also works for a frame
     wait_until(lambda: text in caption(page) or clock.run_for(200), f"it shows {text!r}")
+
+
+def play_until_shown(page: Any, selector: str) -> None:
+    """Advances a paused clock in small steps, until the page has a matching element."""
+    wait_until(lambda: page.locator(selector).count() or page.clock.run_for(50), selector)
