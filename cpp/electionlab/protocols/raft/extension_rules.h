@@ -504,8 +504,8 @@ struct RaftExtensions : RaftMessages {
 
     // --- Leadership transfer, or handover (thesis, 3.10) -----------------------------------------
 
-    static void on(State& s, const Context& ctx, const TransferLeadership& command,
-                   Effects& effects) {
+    EL_COLD static void on(State& s, const Context& ctx, const TransferLeadership& command,
+                           Effects& effects) {
         auto& ext = s.memory.extensions;
         if (s.memory.role != Role::leader) {
             return effects.note(
@@ -538,7 +538,7 @@ struct RaftExtensions : RaftMessages {
         P::hand_over(s, ctx, effects);
     }
 
-    static void on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
+    EL_COLD static void on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
         if (s.memory.extensions.transfer_to == no_node) {
             return effects.note("[has_no_handover] has no handover to cancel");
         }
@@ -586,7 +586,7 @@ struct RaftExtensions : RaftMessages {
 
     // --- Reads and leases (thesis, 6.4 and 6.4.1) ------------------------------------------------
 
-    static void on(State& s, const Context& ctx, const Read&, Effects& effects) {
+    EL_COLD static void on(State& s, const Context& ctx, const Read&, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (s.memory.role != Role::leader || ext.transfer_to != no_node) {
             effects.note(
