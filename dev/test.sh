@@ -211,7 +211,7 @@ prepare_sanitize() {
 # The number of tests that passed, from the closing lines of pytest and Catch2.
 count_passed() {
     { grep -oE '[0-9]+ passed.* in [0-9.]+s|in [0-9]+ test cases?\)' "$1" || true; } |
-        awk '{ n += ($1 == "in" ? $2 : $1) } END { if (n) printf "%d tests, ", n }'
+        awk '{ n += ($1 == "in" ? $2 : $1) } END { if (n) printf "%d test%s, ", n, (n > 1 ? "s" : "") }'
 }
 
 [ $# -gt 0 ] || set -- "${quick[@]}"
