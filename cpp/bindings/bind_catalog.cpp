@@ -143,6 +143,14 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
         "Warnings about options that are allowed but risky, one sentence each.");
+    m.def(
+        "topology",
+        [](const std::string& protocol, NodeId nodes, const py::dict& options) {
+            return to_python(
+                find_protocol(protocol).topology(from_python(options, "options"), nodes));
+        },
+        py::arg("protocol"), py::arg("nodes"), py::arg("options"),
+        "The links between a protocol's members, as a dictionary: order, edges, directed.");
     // The Python package uses this limit to validate node ids. The limit also applies to the size
     // of a cluster whose protocol is written in Python.
     m.attr("max_nodes") = max_nodes;

@@ -34,6 +34,8 @@ class CatalogEntry {
     /// Returns a warning message for each option whose value is allowed but risky.
     [[nodiscard]] std::vector<std::string> option_warnings(const Value& options,
                                                            NodeId nodes) const;
+    /// Returns the links between the members, in the form of `Topology::to_value`.
+    [[nodiscard]] Value topology(const Value& options, NodeId nodes) const;
     /// Creates a cluster at time 0.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;

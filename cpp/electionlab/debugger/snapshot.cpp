@@ -131,6 +131,7 @@ Value::Dict about(const Cluster& cluster) {
             {"members", cluster.members()},
             {"actors", cluster.actors()},
             {"kinds", std::move(kinds)},
+            {"topology", cluster.topology().to_value(cluster.members())},
             {"seed", std::to_string(cluster.config().seed)},
             {"quorum", protocol.about.majority ? cluster.members() / 2 + 1 : 0},
             {"timers", List(protocol.timers.begin(), protocol.timers.end())},

@@ -16,7 +16,7 @@ namespace electionlab::debugger {
 inline constexpr std::int64_t chunk_rows = 256;
 
 /// Returns the facts that never change during a run, such as the protocol, the number of nodes, the
-/// seed, and the names of the timers and commands.
+/// topology, the seed, and the names of the timers and commands.
 Value::Dict about(const Cluster& cluster);
 
 /// The current state: nodes, pending events, cut links and the number of violations.

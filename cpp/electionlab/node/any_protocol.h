@@ -81,6 +81,7 @@ class AnyProtocol {
     [[nodiscard]] virtual const Description& describe() const = 0;
     [[nodiscard]] virtual std::vector<ActorKind> actors(const void* options,
                                                         NodeId members) const = 0;
+    [[nodiscard]] virtual Topology topology(const void* options, NodeId members) const = 0;
 
     // --- options ---
     /// Parses and validates the options, and fills in defaults. Throws `InvalidArgument` if an

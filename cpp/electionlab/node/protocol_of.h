@@ -63,6 +63,13 @@ class ProtocolOf final : public AnyProtocol {
     std::vector<ActorKind> actors(const void* options, NodeId members) const override {
         return actor_kinds<P>(all(options), members);
     }
+    EL_SMALL Topology topology([[maybe_unused]] const void* options,
+                               [[maybe_unused]] NodeId members) const override {
+        if constexpr (requires { P::topology(all(options), members); }) {
+            return P::topology(all(options), members);
+        }
+        return {};
+    }
 
     std::shared_ptr<const void> read_options(const Value& given, NodeId nodes) const override {
         auto options = options_from_value<Options>(given);

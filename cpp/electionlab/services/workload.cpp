@@ -241,6 +241,9 @@ class WithWorkload final : private Types, public AnyProtocol {
         kinds.push_back({"resource", 1});
         return kinds;
     }
+    Topology topology(const void* options, NodeId members) const override {
+        return election_.topology(of(options).election.get(), members);
+    }
 
     // --- options (those of the election protocol, then those of the workload) ---
 

@@ -125,6 +125,7 @@ class Cluster {
     [[nodiscard]] virtual std::uint64_t fingerprint() const = 0;
     [[nodiscard]] virtual const Description& description() const = 0;
     [[nodiscard]] virtual Value options() const = 0;
+    [[nodiscard]] virtual Topology topology() const = 0;
     [[nodiscard]] virtual const SimulationConfig& config() const = 0;
     /// Explains why no leader can be elected in the current state. Returns an empty string if an
     /// election is possible.

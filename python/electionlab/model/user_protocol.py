@@ -26,6 +26,7 @@ from __future__ import annotations
 import copy
 import copyreg
 import dataclasses
+import functools
 import inspect
 import math
 from collections.abc import Mapping
@@ -34,6 +35,7 @@ from typing import Any
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import meant, milliseconds, no_such, whole_number
+from electionlab.model.topology import Topology
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
@@ -331,6 +333,14 @@ class UserProtocol:
 
     # --- what a protocol overrides ---
 
+    @functools.cached_property
+    def topology(self) -> Topology:
+        """The links that pictures draw between the members. By default they are all to all.
+
+        To draw a ring or a graph, override this property or set it in ``__init__``.
+        """
+        return Topology(range(1, self.nodes + 1))
+
     def disk(self, node: int) -> Any:
         """Returns the contents of a node's disk before its first start."""
         return None
@@ -390,6 +400,17 @@ class UserProtocol:
             if getattr(own, name) != getattr(self, name):
                 raise ValueError(f"options={options!r}: must not change the cluster's {name}")
         return own
+
+    def _topology(self) -> tuple[Any, ...]:
+        """Returns the topology's order, edges and direction, with the engine's ids as nodes."""
+        topology, labels = self.topology, range(1, self.nodes + 1)
+        if not isinstance(topology, Topology) or set(topology.order) != set(labels):
+            raise ValueError(
+                f"topology={topology!r}: must be an electionlab.protocols.Topology whose order "
+                f"lists all {self.nodes} members"
+            )
+        ids = topology.renamed(labels, range(1, self.nodes + 1))
+        return ids.order, ids.edges, ids.directed
 
     def _kind(self, name: str) -> int:
         if name not in self.messages:

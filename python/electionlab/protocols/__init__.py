@@ -3,9 +3,10 @@
 The protocol classes themselves, such as `electionlab.Raft`, are exported by `electionlab` itself.
 `PROTOCOLS` lists them by name, `make_protocol` creates one from its name, and `load_protocol` loads
 one that was written in C++. The handlers of an `electionlab.UserProtocol` receive a `NodeContext`
-and a `Message`.
+and a `Message`. A `Topology` holds the ring or graph on which a protocol runs.
 """
 
+from electionlab.model.topology import Topology
 from electionlab.model.user_protocol import Message, NodeContext
 from electionlab.protocols.catalog import (
     PROTOCOLS,
@@ -23,6 +24,7 @@ __all__ = [
     "NodeContext",
     "Preset",
     "Protocol",
+    "Topology",
     "load_protocol",
     "make_protocol",
 ]

@@ -17,6 +17,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.validation import no_such, path_of, user_stacklevel, whole_number
 from electionlab.model.network import Resource, plain
 from electionlab.model.quorums import Quorum
+from electionlab.model.topology import Topology
 
 
 @explained
@@ -80,6 +81,11 @@ class Protocol:
         if vars(type(self)).get("library"):
             return _restored, (self.engine_name, self.library, vars(self))
         return super().__reduce_ex__(version)
+
+    @property
+    def topology(self) -> Topology:
+        """The links between the members: a ring in its order, a graph, or all to all."""
+        return Topology(**_core.topology(self.engine_name, self.nodes, self.options))
 
     def with_workload(self, resource: Resource) -> Protocol:
         """Returns a variant of this protocol in which the leaders write to ``resource``.

@@ -24,6 +24,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
 from electionlab.actions import Action
+from electionlab.model.topology import Topology
 from electionlab.traces import availability, client_history
 
 if TYPE_CHECKING:
@@ -125,6 +126,12 @@ class Trace:
     def end_ms(self) -> float:
         """Simulated time at which the trace was taken."""
         return float(self.recipe["end_ns"]) / 1e6
+
+    @property
+    def topology(self) -> Topology:
+        """The protocol's links between the members. For real servers they are all to all."""
+        protocol = self._about.get("object")
+        return Topology(range(1, self.nodes + 1)) if protocol is None else protocol.topology
 
     def message(self, row: int) -> dict[str, Any] | None:
         """Returns the fields of the message in a trace row, or None if the row has none."""

@@ -71,6 +71,9 @@ struct ChangRoberts {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.clockwise(), members, /*directed=*/true);
+    }
 
  private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);

@@ -76,7 +76,7 @@ void check_edges(const FloodMaxOptions& options, NodeId nodes) {
 
 void FloodMaxOptions::validate(NodeId nodes) const {
     check_order(order, nodes);
-    if (topology == Topology::edges) {
+    if (topology == GraphShape::edges) {
         check_edges(*this, nodes);
         if (!order.empty()) {
             invalid("order", show(to_value(order)), "must be empty with topology='edges'");
@@ -85,10 +85,10 @@ void FloodMaxOptions::validate(NodeId nodes) const {
         invalid("edges", std::to_string(edges.size()) + " of them",
                 "must be empty without topology='edges'");
     }
-    if (columns > (topology == Topology::grid ? nodes : 0)) {
+    if (columns > (topology == GraphShape::grid ? nodes : 0)) {
         invalid("columns", std::to_string(columns),
-                topology == Topology::grid ? "must be at most " + std::to_string(nodes)
-                                           : "must be 0 without topology='grid'");
+                topology == GraphShape::grid ? "must be at most " + std::to_string(nodes)
+                                             : "must be 0 without topology='grid'");
     }
     if (round.ns <= 0) {
         invalid("round_ms", show(round.to_ms()), "must be above 0");
@@ -97,7 +97,7 @@ void FloodMaxOptions::validate(NodeId nodes) const {
 
 std::vector<NodeId> FloodMaxOptions::neighbours(NodeId node, NodeId members) const {
     std::vector<NodeId> found;
-    if (topology == Topology::edges) {
+    if (topology == GraphShape::edges) {
         for (const Edge& edge : edges) {
             if (edge.one == node || edge.other == node) {
                 found.push_back(edge.one == node ? edge.other : edge.one);
@@ -110,15 +110,16 @@ std::vector<NodeId> FloodMaxOptions::neighbours(NodeId node, NodeId members) con
     const NodeId place = order.empty()
                              ? node - 1
                              : static_cast<NodeId>(std::ranges::find(order, node) - order.begin());
-    const NodeId columns_used = topology == Topology::grid ? grid_columns(*this, members) : members;
+    const NodeId columns_used =
+        topology == GraphShape::grid ? grid_columns(*this, members) : members;
     const auto is_adjacent = [&](NodeId other) {
         const NodeId low = std::min(place, other), high = std::max(place, other);
         switch (topology) {
-            case Topology::ring:
+            case GraphShape::ring:
                 return high - low == 1 || (low == 0 && high == members - 1);
-            case Topology::star:
+            case GraphShape::star:
                 return low == 0;
-            case Topology::complete:
+            case GraphShape::complete:
                 return true;
             default:
                 // This case covers both the grid and the line, because a line is a grid of one row.
@@ -142,15 +143,15 @@ NodeId FloodMaxOptions::rounds(NodeId members) const {
         return diameter != 0 ? diameter : true_diameter;
     }
     switch (topology) {
-        case Topology::ring:
+        case GraphShape::ring:
             return members / 2;
-        case Topology::line:
+        case GraphShape::line:
             return members - 1;
-        case Topology::star:
+        case GraphShape::star:
             return members == 2 ? 1 : 2;
-        case Topology::complete:
+        case GraphShape::complete:
             return 1;
-        case Topology::grid: {
+        case GraphShape::grid: {
             // A grid's diameter is the distance between its opposite corners.
             const NodeId width = std::min(grid_columns(*this, members), members);
             return width - 1 + (members - 1) / width;
@@ -177,6 +178,21 @@ About FloodMax::about() {
                 "several leaders if the diameter is underestimated or the optimised variant's "
                 "rounds are too short; a leader's crash goes unnoticed; no epoch",
             .fails_over = false};
+}
+
+EL_SMALL Topology FloodMax::topology(const Options& options, NodeId members) {
+    if (options.topology == GraphShape::complete) {
+        return {.order = options.order};
+    }
+    std::vector<std::pair<NodeId, NodeId>> edges;
+    for (NodeId node = 1; node <= members; ++node) {
+        for (const NodeId neighbour : options.neighbours(node, members)) {
+            if (node < neighbour) {
+                edges.emplace_back(node, neighbour);
+            }
+        }
+    }
+    return {.order = options.order, .edges = std::move(edges)};
 }
 
 std::vector<Property<FloodMax>> FloodMax::properties() {

@@ -37,7 +37,7 @@ namespace electionlab {
 
 enum class FloodVariant : std::uint8_t { plain, optimised };
 
-enum class Topology : std::uint8_t { ring, line, star, complete, grid, edges };
+enum class GraphShape : std::uint8_t { ring, line, star, complete, grid, edges };
 
 /// An undirected edge, which lets two nodes send to each other.
 struct Edge {
@@ -48,7 +48,7 @@ struct Edge {
 
 struct FloodMaxOptions {
     FloodVariant variant = FloodVariant::plain;
-    Topology topology = Topology::ring;
+    GraphShape topology = GraphShape::ring;
     std::vector<Edge> edges;
     std::vector<NodeId> order;
     NodeId columns = 0;
@@ -141,6 +141,7 @@ struct FloodMax {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Topology topology(const Options& options, NodeId members);
     static std::vector<Property<FloodMax>> properties();
 
  private:

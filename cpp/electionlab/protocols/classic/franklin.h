@@ -86,6 +86,9 @@ struct Franklin {
         return ring_view(ctx.self, s.memory.leader);
     }
     static About about();
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.clockwise(), members, /*directed=*/false);
+    }
     static std::vector<Property<Franklin>> properties() { return {greatest_id_wins<Franklin>()}; }
 
  private:

@@ -91,6 +91,9 @@ struct HirschbergSinclair {
         return ring_view(ctx.self, s.memory.leader);
     }
     static About about();
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.clockwise(), members, /*directed=*/false);
+    }
     static std::vector<Property<HirschbergSinclair>> properties() {
         return {greatest_id_wins<HirschbergSinclair>()};
     }

@@ -70,6 +70,9 @@ struct LeLann {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.clockwise(), members, /*directed=*/true);
+    }
 
  private:
     static void send_own_id(State& s, const Context& ctx, Effects& effects);

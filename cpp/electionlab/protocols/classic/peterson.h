@@ -123,6 +123,9 @@ struct Peterson {
         return ring_view(ctx.self, s.memory.leader);
     }
     static About about();
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.clockwise(), members, /*directed=*/true);
+    }
     static std::vector<Property<Peterson>> properties() { return {greatest_id_wins<Peterson>()}; }
 
  private:

@@ -1,18 +1,29 @@
 #include "electionlab/protocols/classic/ring.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 
 #include "electionlab/node/protocol_of.h"
+#include "electionlab/protocols/classic/id_ring.h"
 
 namespace electionlab {
 namespace {
 
-constexpr NodeId successor(NodeId node, NodeId members) { return node == members ? 1 : node + 1; }
+// Returns the next node clockwise. A linear search is fast enough, because each message already
+// carries a list of up to n nodes.
+NodeId successor(NodeId node, const Ring::Context& ctx) {
+    const std::vector<NodeId>& order = ctx.options.order;
+    if (order.empty()) {
+        return node == ctx.members ? 1 : node + 1;
+    }
+    return node == order.back() ? order.front() : *std::next(std::ranges::find(order, node));
+}
 
 }  // namespace
 
-void RingOptions::validate(NodeId) const {
+void RingOptions::validate(NodeId nodes) const {
+    check_order(order, nodes);
     const auto positive = [](const char* name, Duration value) {
         if (value.ns <= 0) {
             invalid(name, show(value.to_ms()), "must be above 0");
@@ -226,11 +237,11 @@ void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effe
         return;
     }
     if (ctx.options.mutations.has(RingMutation::dead_not_skipped)) {
-        s.memory.target = successor(ctx.self, ctx.members);
+        s.memory.target = successor(ctx.self, ctx);
         return send_to_target(s, {leader, std::move(ids), 0}, effects);
     }
     if (s.memory.outbox.empty()) {
-        s.memory.target = successor(ctx.self, ctx.members);
+        s.memory.target = successor(ctx.self, ctx);
         effects.set_timer(Timer::ack, TimerSpec::fixed(ctx.options.ack_timeout));
     }
     s.memory.outbox.push_back({leader, std::move(ids), s.memory.next_number++});
@@ -238,7 +249,7 @@ void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effe
 }
 
 void Ring::skip_successor(State& s, const Context& ctx, Effects& effects) {
-    s.memory.target = successor(s.memory.target, ctx.members);
+    s.memory.target = successor(s.memory.target, ctx);
     if (s.memory.target != ctx.self) {
         effects.set_timer(Timer::ack, TimerSpec::fixed(ctx.options.ack_timeout));
         for (const auto& message : s.memory.outbox) {

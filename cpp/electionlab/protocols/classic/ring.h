@@ -8,7 +8,7 @@
 //              the result. Every hop is acknowledged, and a successor that does not acknowledge is
 //              skipped. Several nodes may start an election at once. Followers detect a crash when
 //              the leader's heartbeats time out.
-// Left out:    Joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
+// Left out:    Joining nodes; the option `order` fixes the ring for the whole run.
 // Deviations:  If an initiator dies, its message stops at the first node that sees the message
 //              twice, so nothing circulates forever. If a node receives a heartbeat from a node
 //              with a higher id than its leader's, it follows the sender. Two concurrent elections
@@ -41,6 +41,7 @@ enum class RingMutation : std::uint8_t {
 };
 
 struct RingOptions {
+    std::vector<NodeId> order;
     Duration ack_timeout = ms(40);
     Duration round_timeout = ms(600);
     Duration heartbeat_interval = ms(50);
@@ -49,6 +50,9 @@ struct RingOptions {
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
+        option("order", self.order,
+               "The ids in clockwise order, each exactly once. If empty, they ascend from 1. "
+               "Elections travel clockwise only.");
         option("ack_timeout_ms", self.ack_timeout,
                "How long a node waits for an acknowledgement before it skips its successor. Must "
                "exceed two one-way delays.");
@@ -157,6 +161,11 @@ struct Ring {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    /// Elections travel clockwise. Acknowledgements, heartbeats and messages that skip a dead node
+    /// leave the ring, but the ring is still what a picture should show.
+    static Topology topology(const Options& options, NodeId members) {
+        return Topology::ring(options.order, members, /*directed=*/true);
+    }
 
  private:
     static void on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects);

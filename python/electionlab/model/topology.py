@@ -1,0 +1,61 @@
+"""The graph on which a protocol runs: a ring, a line, any other graph, or all to all."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from electionlab._util.call_errors import explained
+
+
+@explained
+@dataclasses.dataclass(frozen=True, init=False)
+class Topology:
+    """The links between the members of a cluster. Pictures draw the nodes and links from it.
+
+    A topology describes what a protocol does. It does not restrict the network.
+
+    Attributes:
+        order: Every member once: clockwise around a ring, along a line, or along a grid's rows.
+        edges: The pairs of neighbours, or None if every member is linked to every other.
+        directed: Whether an edge leads only from its first node to its second.
+
+    Raises:
+        ValueError: A node occurs twice in ``order``, or an edge is not two different nodes of it.
+
+    Example:
+        >>> import electionlab as el
+        >>> el.ChangRoberts(3, order=[2, 3, 1]).topology
+        Topology(order=(2, 3, 1), edges=((2, 3), (3, 1), (1, 2)), directed=True)
+    """
+
+    order: tuple[Any, ...]
+    edges: tuple[tuple[Any, Any], ...] | None
+    directed: bool
+
+    def __init__(
+        self,
+        order: Iterable[Any],
+        edges: Iterable[Sequence[Any]] | None = None,
+        directed: bool = False,
+    ) -> None:
+        nodes = tuple(order) if isinstance(order, Iterable) else ()
+        known = set(nodes)
+        if not nodes or len(known) < len(nodes):
+            raise ValueError(f"order={order!r}: must list every member exactly once")
+        pairs = None if edges is None else tuple(_edge(edge, known) for edge in edges)
+        vars(self).update(order=nodes, edges=pairs, directed=bool(directed))
+
+    def renamed(self, old: Iterable[Any], new: Iterable[Any]) -> Topology:
+        """Returns the same graph with ``new[i]`` in place of each node ``old[i]``."""
+        name = dict(zip(old, new, strict=False))
+        edges = None if self.edges is None else [(name[a], name[b]) for a, b in self.edges]
+        return Topology([name[node] for node in self.order], edges, self.directed)
+
+
+def _edge(edge: Any, known: set[Any]) -> tuple[Any, Any]:
+    ends = tuple(edge) if isinstance(edge, Iterable) and not isinstance(edge, str) else ()
+    if len(ends) != 2 or ends[0] == ends[1] or not known.issuperset(ends):
+        raise ValueError(f"edges: {edge!r} must be a pair of different nodes from `order`")
+    return ends[0], ends[1]
