@@ -4,7 +4,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -15,7 +14,6 @@
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/check/check.h"
-#include "electionlab/check/transitions/draws.h"
 #include "electionlab/core/errors.h"
 
 #include "convert.h"
@@ -105,14 +103,14 @@ class BoundReport {
                 by_signal_ = true;
                 return false;
             }
-            return !progress ||
-                   py::cast<bool>(
-                       py::bool_((*progress)(to_python(Value::Dict{{"states", p.states},
-                                                                   {"transitions", p.transitions},
-                                                                   {"depth", p.depth},
-                                                                   {"frontier", p.frontier},
-                                                                   {"bytes", p.bytes},
-                                                                   {"seconds", p.seconds}}))));
+            const Value::Dict counts{{"states", p.states},
+                                     {"transitions", p.transitions},
+                                     {"handler_calls", report_->space().handler_calls()},
+                                     {"depth", p.depth},
+                                     {"frontier", p.frontier},
+                                     {"bytes", p.bytes},
+                                     {"seconds", p.seconds}};
+            return !progress || py::cast<bool>(py::bool_((*progress)(to_python(counts))));
         };
         read.rules.shifts = eventually.has_value();
         auto rules = make(read.rules);
@@ -257,21 +255,6 @@ void bind_check(py::module_& m) {
         .def("unrolled", &BoundReport::unrolled, py::arg("rounds"),
              "The steps and states of a lasso's prefix, followed by the given number of rounds of "
              "its cycle.");
-    using Drawn = std::tuple<NodeId, std::uint32_t, std::uint64_t, std::uint32_t, std::uint32_t>;
-    m.def(
-        "seed_that_draws",
-        [](const std::vector<Drawn>& draws, std::uint64_t most) {
-            std::vector<check::Draw> wanted;
-            for (const auto& [node, life, index, choice, choices] : draws) {
-                wanted.push_back({node, life, index, choice, choices});
-            }
-            const py::gil_scoped_release release;
-            return check::seed_that_draws(wanted, most);
-        },
-        py::arg("draws"), py::arg("most"),
-        "The first seed below `most` that produces these random draws, or None. Each draw is given "
-        "as: the node, its earlier crashes, the number of the draw since the last crash, the part "
-        "of the random range that it falls in, and the number of parts.");
 }
 
 }  // namespace electionlab::bindings

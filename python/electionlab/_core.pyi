@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'session_actions', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     The result of a finished check; see electionlab.check.
@@ -536,10 +536,6 @@ def run_trials(protocol: typing.Any, nodes: typing.SupportsInt | typing.Supports
 def run_watched(work: collections.abc.Callable[..., typing.Any], check: collections.abc.Callable[..., typing.Any]) -> typing.Any:
     """
     Returns work(). During long events, the engine calls check(), which may raise.
-    """
-def seed_that_draws(draws: collections.abc.Sequence[tuple[typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex]], most: typing.SupportsInt | typing.SupportsIndex) -> int | None:
-    """
-    The first seed below `most` that produces these random draws, or None. Each draw is given as: the node, its earlier crashes, the number of the draw since the last crash, the part of the random range that it falls in, and the number of parts.
     """
 def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], *, watched: typing.SupportsInt | typing.SupportsIndex = 1, watcher: typing.SupportsInt | typing.SupportsIndex = 2, warm_up_ms: typing.SupportsFloat | typing.SupportsIndex, observe_ms: typing.SupportsFloat | typing.SupportsIndex, crash_after_ms: typing.Any, horizon_ms: typing.SupportsFloat | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex, first: typing.SupportsInt | typing.SupportsIndex = 0, trials: typing.SupportsInt | typing.SupportsIndex) -> dict[str, typing.Any]:
     """

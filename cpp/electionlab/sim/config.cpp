@@ -83,6 +83,40 @@ void refuse_before_start(const Action& action) {
     }
 }
 
+EL_SMALL std::vector<Draw> read_draws(const Value& given, const ActionScope& scope) {
+    std::vector<Draw> draws;
+    if (given.is_null()) {
+        return draws;
+    }
+    const auto* list = given.get_if<Value::List>();
+    if (list == nullptr) {
+        invalid("draws", show(given), "must be a list");
+    }
+    for (const Value& entry : *list) {
+        Reader in(entry, "draws");
+        Draw& draw = draws.emplace_back();
+        draw.node = node_from_value(in.take("node"), scope, "draws.node");
+        draw.crashes = in.integer("crashes", 0, 0, INT32_MAX);
+        draw.index = in.integer("index", 0, 0, INT32_MAX);
+        draw.choices = in.integer("choices", 1, 1, INT32_MAX);
+        draw.choice = in.integer("choice", 0, 0, draw.choices - 1);
+        in.finish();
+    }
+    return draws;
+}
+
+EL_SMALL Value draws_to_value(const std::vector<Draw>& draws) {
+    Value::List list;
+    for (const Draw& draw : draws) {
+        list.push_back(Value::Dict{{"node", draw.node},
+                                   {"crashes", draw.crashes},
+                                   {"index", draw.index},
+                                   {"choice", draw.choice},
+                                   {"choices", draw.choices}});
+    }
+    return list;
+}
+
 }  // namespace
 
 Value NodeConfig::to_value() const {
@@ -161,6 +195,15 @@ Value SimulationConfig::to_value() const {
     }
     dict.emplace_back("actions", std::move(action_list));
     dict.emplace_back("one_leader_at_a_time", one_leader_at_a_time);
+    if (stopped_clocks) {
+        dict.emplace_back("stopped_clocks", true);
+    }
+    if (fixed_draws) {
+        dict.emplace_back("fixed_draws", true);
+    }
+    if (!draws.empty()) {
+        dict.emplace_back("draws", draws_to_value(draws));
+    }
     return dict;
 }
 
@@ -211,6 +254,9 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
         }
     }
     config.one_leader_at_a_time = in.boolean("one_leader_at_a_time", false);
+    config.stopped_clocks = in.boolean("stopped_clocks", false);
+    config.fixed_draws = in.boolean("fixed_draws", false);
+    config.draws = read_draws(in.take("draws"), scope);
     in.finish();
     return config;
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "electionlab/core/distribution.h"
+#include "electionlab/core/draws.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/sim/action.h"
 #include "electionlab/sim/network.h"
@@ -64,6 +65,15 @@ struct SimulationConfig {
     std::vector<Action> actions;
     /// If true, two simultaneous leaders count as a safety violation even if their epochs differ.
     bool one_leader_at_a_time = false;
+
+    // The next three settings make the nodes see what they saw in a run of the model checker.
+
+    /// If true, every node's clock keeps showing its offset. Timers still run.
+    bool stopped_clocks = false;
+    /// If true, the handlers draw from `fixed_stream`.
+    bool fixed_draws = false;
+    /// Random draws of the handlers whose outcomes are given. The seed decides all other draws.
+    std::vector<Draw> draws;
 
     [[nodiscard]] const NodeConfig& node(NodeId id) const;
     [[nodiscard]] Value to_value() const;

@@ -144,6 +144,21 @@ const ContextBase& Simulation::with_own_options(const ContextBase& context) cons
     return protocol_->make_context(own_context_, options(context.self), context);
 }
 
+// Returns the stream from which the node's next handler draws its random numbers.
+RandomStream Simulation::protocol_stream(NodeId node) const {
+    const std::uint32_t crashes = slots_[node - 1].incarnation;
+    for (const Draw& draw : config_->draws) {
+        const auto index = static_cast<std::uint64_t>(draw.index);
+        if (draw.node == node && draw.crashes == crashes && has_.counted_draws &&
+            index == protocol_->draws_made(cell(node))) {
+            return stream_with(index, static_cast<std::uint32_t>(draw.choice),
+                               static_cast<std::uint32_t>(draw.choices));
+        }
+    }
+    return config_->fixed_draws ? fixed_stream
+                                : random_stream(key_, node, Purpose::protocol, crashes & 0xffffff);
+}
+
 NodeOptions Simulation::changed_options(NodeId node, const Action& action) const {
     return ClusterOptions{protocol_, options_.get(), members_}.changed(
         own_options(node), action.fields, slots_[node - 1].up, "set_options");
@@ -348,7 +363,7 @@ bool Simulation::set_clock(NodeId node, const Action& action) {
     const Instant since = std::exchange(clock_since_[node - 1], now_);
     const std::int64_t old_rate = clock_rate(node);
     config.clock_drift_ppb = drift;
-    slot.clock_offset = local - now_;
+    slot.clock_offset = local - (config_->stopped_clocks ? Instant{} : now_);
     for (std::size_t i = 0; i < layout_.per_node(); ++i) {
         const std::size_t place = first_slot(node) + i;
         if (timers_.armed(place)) {

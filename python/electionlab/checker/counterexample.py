@@ -5,14 +5,15 @@ from __future__ import annotations
 import copy
 import math
 import os
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from electionlab._core import PendingEvent, seed_that_draws
+from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import whole_number
 from electionlab.actions import Action
-from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
@@ -200,6 +201,7 @@ class Run(ReplayedRun):
         states: The initial state, followed by the state after each step.
         cut: The groups of the partition that exists from the start, or None.
         options: Per-node overrides of the protocol's options.
+        stopped_clocks: Whether the nodes' clocks stand still in this run and in its replay.
     """
 
     def __init__(
@@ -219,6 +221,8 @@ class Run(ReplayedRun):
         self._clocks_show_ms, self._rates = clocks_show_ms, dict(rates or {})
         self.cut: list[list[int]] | None = None
         self.options: dict[str, Any] = {}
+        self.stopped_clocks = tick_ms is None
+        self._fixed_draws = False
         self._protocol = protocol
         self._network = network
         self._initial_leader = initial_leader
@@ -232,16 +236,20 @@ class Run(ReplayedRun):
                 clock_drift_ppm=(rate - 1) * 1e6,
             )
 
-        cluster = Cluster(
-            self._protocol,
+        config = make_config(
             network=Network(one_way_delay_ms=NEVER_MS),
             machine=machine(1.0),
             machines={node: machine(rate) for node, rate in self._rates.items()},
             options=self.options,
             initial_leader=self._initial_leader,
             one_leader_at_a_time=self.name == "one_leader_at_a_time",
-            seed=_seed_that_draws(self.steps),
+            seed=0,
         )
+        config["stopped_clocks"] = self.stopped_clocks
+        config["fixed_draws"] = self._fixed_draws
+        config["draws"] = _draws(self.steps)
+        cluster = Cluster.__new__(Cluster)
+        cluster._start(self._protocol, config, True)
         if not any(step["step"] == "start" for step in self.steps):
             for _ in range(cluster.actors):
                 cluster.step()
@@ -276,8 +284,7 @@ class Run(ReplayedRun):
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
         # `begun` serves only to create the other protocol's cluster. It needs all of this run's
-        # steps, because `_start` searches for a seed that reproduces the random choices in those
-        # steps.
+        # steps, because `_start` reproduces the random choices in those steps.
         begun.steps = self.steps
         here, there = self._start(), begun._start()
         other.states.append(state_of(there))
@@ -318,29 +325,21 @@ class Run(ReplayedRun):
         return run
 
 
-#: Replaying a run from the model checker needs a seed that reproduces the run's random choices.
-#: This is the maximum number of seeds to try.
-_MAX_SEEDS = 1 << 26
-
-
-def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
-    """Finds a seed with which the simulator makes the random choices recorded in ``steps``."""
-    lives: dict[int, int] = {}
-    drawn: dict[int, int] = {}
+def _draws(steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Lists the random choices recorded in ``steps``, so that the simulator makes the same ones."""
+    crashes: Counter[Any] = Counter()
+    drawn: Counter[Any] = Counter()
     draws = []
     for step in steps:
-        node = step.get("node", 0)
+        node = step.get("node")
         if step["step"] in ("crash", "reboot"):
-            lives[node] = lives.get(node, 0) + 1
+            crashes[node] += 1
             drawn[node] = 0
         if "draw" in step:
-            number = drawn.get(node, 0)
-            drawn[node] = number + 1
-            draws.append((node, lives.get(node, 0), number, step["draw"], step["of"]))
-    seed = seed_that_draws(draws, _MAX_SEEDS) if draws else 0
-    if seed is None:
-        raise ValueError(f"steps: no seed below {_MAX_SEEDS} makes these {len(draws)} draws")
-    return seed
+            place = {"node": node, "crashes": crashes[node], "index": drawn[node]}
+            draws.append(place | {"choice": step["draw"], "choices": step["of"]})
+            drawn[node] += 1
+    return draws
 
 
 def words(fields: Mapping[str, Any]) -> str:

@@ -207,7 +207,7 @@ class CheckResult:
 
         def run(name: str, steps: list[dict[str, Any]], number: int, of: str) -> Run:
             states = [CheckedState(*state) for state in report.states(number, of)]
-            return _run(name, protocol, steps, states, request, result["clocks_show_ms"])
+            return _run(name, protocol, steps, states, request, result)
 
         self.counterexamples = [
             run(violation["invariant"], violation["steps"], number, "violation")
@@ -362,14 +362,19 @@ def _run(
     steps: list[dict[str, Any]],
     states: list[CheckedState],
     request: Mapping[str, Any],
-    clocks_show_ms: float,
+    result: Mapping[str, Any],
 ) -> Run:
     leader = request["initial_leader"] or None
     timing = request["timing"] or {"tick_ms": None, "rates": None}
     tick = None if timing["tick_ms"] is None else float(timing["tick_ms"])
     rates = dict(timing["rates"] or ())
     network = request["network"]
-    run = Run(name, protocol, steps, states, network, leader, tick, clocks_show_ms, rates)
+    run = Run(name, protocol, steps, states, network, leader, tick, result["clocks_show_ms"], rates)
+    # The checker lets time pass by making stored clock readings older. It cannot find them in the
+    # state of a Python protocol, so such a protocol sees time pass only with `Timing.until_ms`.
+    if isinstance(protocol, UserProtocol) and tick is not None:
+        run.stopped_clocks = timing["until_ms"] is None
+    run._fixed_draws = "draws" in result["bounds_hit"]
     run.options = request["options"]
     if request["faults"]["cut_from_start"]:
         run.cut = request["faults"]["partition_family"][0]
@@ -577,8 +582,8 @@ def check(
         debug: Run each handler twice to detect nondeterminism. With `drop_stale`, also verify that
             the discarded messages are really stale.
         progress: Whether to show progress. By default it appears after 2 s. If you pass a function,
-            it is called periodically with a dict (states, transitions, depth, frontier, bytes,
-            seconds) and can return False to stop the search.
+            it is called periodically with a dict (states, transitions, handler_calls, depth,
+            frontier, bytes, seconds) and can return False to stop the search.
 
     Returns:
         The result. If you stop the search with Ctrl-C, it holds what was found so far.
@@ -665,8 +670,7 @@ class EventualResult:
         if self.cycle is not None:
             states = [CheckedState(*state) for state in report.states(0, "prefix")]
             name = f"never {goal}"
-            show_ms = result["clocks_show_ms"]
-            self.prefix = _run(name, protocol, result["prefix"], states, request, show_ms)
+            self.prefix = _run(name, protocol, result["prefix"], states, request, result)
 
     @property
     def violated(self) -> bool:

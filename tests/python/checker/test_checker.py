@@ -294,7 +294,9 @@ def test_a_progress_callback_can_stop_a_search_with_a_partial_result() -> None:
 
     result = el.check(el.Raft(3), bounds=el.checker.Bounds(epoch=2, copies=1), progress=progress)
     assert len(reports) == 3
-    assert set(reports[0]) == {"states", "transitions", "depth", "frontier", "bytes", "seconds"}
+    assert set(reports[0]) == {
+        "states", "transitions", "handler_calls", "depth", "frontier", "bytes", "seconds",
+    }  # fmt: skip
     assert result.interrupted
     assert not result.exhausted
     assert result.states >= reports[-1]["states"] > 1

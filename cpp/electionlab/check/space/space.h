@@ -152,6 +152,8 @@ class Space {
     [[nodiscard]] bool shifts(const Transition& t) const {
         return !is_handled(t.step) || reactions_[t.reaction].shifts;
     }
+    /// How many different pairs of a node state and an input have been passed to a handler.
+    [[nodiscard]] std::int64_t handler_calls() const { return reactions_.size(); }
     /// Whether any run has reached the bound on time.
     [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "electionlab/check/transitions/draws.h"
+#include "electionlab/core/draws.h"
 #include "electionlab/core/errors.h"
 
 namespace electionlab::check {
@@ -170,7 +170,7 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
 
 RandomStream Handlers::stream(const LocalState& node, std::uint32_t choice) const {
     return choices_ > 0 ? stream_with(draws_made(node), choice, choices_)
-                        : RandomStream{mix64(choice)};
+                        : RandomStream{fixed_stream.key + choice};
 }
 
 std::uint64_t Handlers::draws_made(const LocalState& node) const {

@@ -1,15 +1,14 @@
 // Lets the checker try each possible result of a protocol's random draw. For each result, this
-// module builds a random stream that produces it.
+// module builds a random stream that produces it. The simulator uses the same streams when it
+// replays a run of the checker.
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <span>
 
 #include "electionlab/core/ids.h"
 #include "electionlab/core/random.h"
 
-namespace electionlab::check {
+namespace electionlab {
 
 /// The inverse of `mix64`.
 constexpr std::uint64_t unmix64(std::uint64_t z) {
@@ -29,18 +28,17 @@ constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
     return {unmix64(part * choice + part / 2) - (index + 1) * golden_gamma};
 }
 
+/// The stream from which the checker draws if it cannot try every outcome.
+inline constexpr RandomStream fixed_stream{mix64(0)};
+
 /// One random draw by a node. The draw has `choices` equally likely outcomes, and `choice` is the
 /// one that occurred. `index` is the draw's position in the node's random stream.
 struct Draw {
     NodeId node = no_node;
-    std::uint32_t life = 0;  ///< how many times the node had crashed before the draw
-    std::uint64_t index = 0;
-    std::uint32_t choice = 0;
-    std::uint32_t choices = 1;
+    std::int64_t crashes = 0;  ///< how many times the node had crashed before the draw
+    std::int64_t index = 0;
+    std::int64_t choice = 0;
+    std::int64_t choices = 1;
 };
 
-/// Finds a seed with which the simulator reproduces the given random draws. Returns the first such
-/// seed below `limit`, or nullopt if there is none.
-std::optional<std::uint64_t> seed_that_draws(std::span<const Draw> draws, std::uint64_t limit);
-
-}  // namespace electionlab::check
+}  // namespace electionlab
