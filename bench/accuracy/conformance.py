@@ -143,7 +143,7 @@ def as_text(trace: el.Trace, folder: Path) -> list[str]:
     before: dict[int, list[str]] = {}
     for step in range(1, int(trace.columns["step"][-1]) + 1):
         cluster.seek(step)
-        for name, node in enumerate(cluster.nodes, start=1):
+        for name, node in cluster.nodes.items():
             log, now = node.log or (), ["start"]
             if node.role in ("follower", "candidate", "leader"):
                 state = (

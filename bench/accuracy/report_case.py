@@ -70,7 +70,7 @@ class Case:
 
 def _figures(cluster: el.Cluster) -> dict[str, float]:
     failovers = cluster.metrics["failovers"]
-    live = [node for node in cluster.nodes if node.role != "down"]
+    live = [node for node in cluster.nodes.values() if node.role != "down"]
     values = [sum(e.committed and e.label.isdigit() for e in node.log or ()) for node in live]
     found = {
         **cluster.metrics,

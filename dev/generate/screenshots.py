@@ -56,7 +56,7 @@ def cause_failover(watched: Watched, session: Session) -> None:
     elected = cluster.event_count + (6 if type(cluster.protocol).about["fails_over"] else 0)
 
     def busy(cluster: el.Cluster) -> bool:
-        campaigning = any(n.role == "candidate" for n in cluster.nodes)
+        campaigning = any(n.role == "candidate" for n in cluster.nodes.values())
         in_flight = sum(p.kind == "message" for p in cluster.pending)
         return campaigning and in_flight > 2 and cluster.event_count > elected
 

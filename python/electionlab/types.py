@@ -8,7 +8,7 @@ from electionlab._core import Event, PendingEvent
 from electionlab.advice.result import Advice
 from electionlab.auditing.result import Audit
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
-from electionlab.cluster.outcomes import LogEntry
+from electionlab.cluster.outcomes import LogEntry, Nodes
 from electionlab.conformance.run import Conformance
 from electionlab.logs.roles import RealLeader
 from electionlab.traces.observed import ObservedTrace
@@ -24,6 +24,7 @@ __all__ = [
     "Metrics",
     "NoLeader",
     "Node",
+    "Nodes",
     "Note",
     "ObservedTrace",
     "PendingEvent",

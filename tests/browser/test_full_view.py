@@ -34,7 +34,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
         "cluster.run(max_events=6)\n"
         "widget = cluster.debug(view='full')\nwidget",
         "print('cluster at', cluster.event_count, cluster.trace.hash ==\n"
-        "      cluster.trace.replay().trace.hash, [n.role for n in cluster.nodes],\n"
+        "      cluster.trace.replay().trace.hash, [n.role for n in cluster.nodes.values()],\n"
         "      [e['do']['action'] for e in cluster.journal() if 'do' in e])",
     )
     with jupyterlab(tmp_path) as address, Watched(browser) as watched:
@@ -429,7 +429,7 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
             page.click("[data-do=leader1]")
             expect_event(page, event)
         cluster.seek(leaders[-1])
-        for node in cluster.nodes:
+        for node in cluster.nodes.values():
             label = str(page.get_attribute(f"[data-node='{node.node}']", "aria-label"))
             assert f", {node.role}" in label, (label, node)
             term = node["current_term"]  # a crashed node shows the term on its disk

@@ -163,7 +163,7 @@ def raft() -> Story:
 def split_vote() -> Story:
     """The story of two candidates that split the votes, so that nobody wins the term."""
     cluster = Cluster(catalog.Raft(4), seed=1)
-    cluster.run(lambda c: sorted(len(node["votes"]) for node in c.nodes) == [0, 0, 2, 2])
+    cluster.run(lambda c: sorted(len(node["votes"]) for node in c.nodes.values()) == [0, 0, 2, 2])
     tie = cluster.event_count
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)

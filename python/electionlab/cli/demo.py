@@ -400,7 +400,9 @@ def _collecting_votes(seed: int) -> Cluster:
     cluster.crash("leader")
 
     def counting(now: Cluster) -> bool:
-        return any(node.role == "candidate" and len(node["votes"]) == 2 for node in now.nodes)
+        return any(
+            node.role == "candidate" and len(node["votes"]) == 2 for node in now.nodes.values()
+        )
 
     cluster.run(until=counting, max_events=10_000)
     return cluster

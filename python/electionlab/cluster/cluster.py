@@ -15,13 +15,14 @@ from electionlab._util.call_errors import explained
 from electionlab._util.validation import end_of_span, milliseconds, truth, whole_number
 from electionlab.actions import Action, NodeLike
 from electionlab.cluster.interventions import Interventions
-from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, NoLeader
+from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, Nodes, NoLeader
 from electionlab.model.network import Machine, Network, Resource, plain
 from electionlab.model.user_protocol import UserProtocol, by_field
 from electionlab.protocols.catalog import (
     PROTOCOLS,
     OptionsByNode,
     Protocol,
+    epoch_word,
     make_protocol,
     options_by_node,
 )
@@ -336,7 +337,7 @@ class Cluster(Interventions, _core.Cluster):
         before = self.event_count
         if self._run(end_of_span("within_ms", within_ms, self.now), max_events, stop, None):
             node = self.leader_id
-            return Leader(node, self.view(node)[2], self.now)
+            return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
         ran_out = self.event_count - before >= max_events
         within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
         if self.leader_id:
@@ -548,17 +549,21 @@ class Cluster(Interventions, _core.Cluster):
             fields |= {part: by_field(value) for part, value in state.items()}
         if fields["log"] is not None:
             fields["log"] = [LogEntry(**entry) for entry in fields["log"]]
-        return Node(**fields)
+        return Node(**fields, epoch_word=epoch_word(self.protocol.name))
 
     @property
     def logs(self) -> dict[int, list[LogEntry]]:
         """The replicated log of each member, by node number. Empty if the protocol has no log."""
-        return {n.node: n.log for n in self.nodes if n.kind == "member" and n.log is not None}
+        members = (node for node in self.nodes.values() if node.kind == "member")
+        return {node.node: node.log for node in members if node.log is not None}
 
     @property
-    def nodes(self) -> list[Node]:
-        """The states of all nodes. Node n is at index n - 1."""
-        return [self.node(n) for n in range(1, self.actors + 1)]
+    def nodes(self) -> Nodes:
+        """A snapshot of every node's state, as a read-only mapping by label that prints as a table.
+
+        ``cluster.nodes[3]`` is node 3, and ``cluster.nodes.values()`` gives all states.
+        """
+        return Nodes(self.node(n) for n in range(1, self.actors + 1))
 
     @property
     def trace(self) -> Trace:
@@ -668,20 +673,12 @@ class Cluster(Interventions, _core.Cluster):
 
         The diagram is omitted if the cluster is too large.
         """
-        rows = []
-        for node in self.nodes:
-            cells = (node.node, node.kind, node.role, node.leader or "", node.epoch or "")
-            rows.append(
-                "<tr>" + "".join(f"<td>{html.escape(str(c))}</td>" for c in cells) + "</tr>"
-            )
-        names = ("node", "kind", "role", "leader", "epoch")
-        head = "<tr>" + "".join(f"<th>{name}</th>" for name in names) + "</tr>"
         from electionlab import plot
 
         return (
             f"<div><b>{html.escape(repr(self))}</b><br>{plot.cluster_html(self)}"
             f"<details><summary>{self.actors:,} nodes</summary>"
-            f"<table>{head}{''.join(rows)}</table></details></div>"
+            f"{self.nodes._repr_html_()}</details></div>"
         )
 
     def debug(

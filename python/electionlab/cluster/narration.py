@@ -126,7 +126,9 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
         "epoch": cluster.node(leader).epoch if leader else None,
         "acting_leaders": cluster.acting_leaders,
         "agreed": cluster.agreed,
-        "views": {node.node: node.leader or None for node in cluster.nodes if node.role != "down"},
+        "views": {
+            node.node: node.leader or None for node in cluster.nodes.values() if node.role != "down"
+        },
         "why_no_leader": cluster.why_no_leader or None,
         "violations": cluster.violations,
         "at_ms": cluster.now,

@@ -4,10 +4,23 @@ from __future__ import annotations
 
 import dataclasses
 import html
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Literal
 
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, meant
+
+# The words that protocols have for an epoch. Asking for another protocol's word gets its own error.
+_EPOCH_WORDS = ("term", "ballot", "view", "group", "lease")
+
+
+def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str] = ()) -> Exception:
+    """Builds the error for an unknown attribute of a `Leader`, a `Node` or an `Event`."""
+    start = f"{type(owner).__name__} has no attribute {name!r}"
+    if name in _EPOCH_WORDS:
+        return AttributeError(f"{start}: this protocol has no {name}s; use .{epoch_word}")
+    known = dict.fromkeys(n for n in (*dir(owner), epoch_word, *more) if not n.startswith("_"))
+    return AttributeError(f"{start}: {meant(name, known, 'it has')}")
 
 
 @explained
@@ -15,15 +28,33 @@ from electionlab._util.validation import Named, meant
 class Leader:
     """The outcome of a successful election. It counts as true in an ``if`` statement.
 
+    A leader stands for its node. It equals that node's label and every other `Leader` of that node,
+    so ``leader == cluster.leader`` and ``new != old`` compare nodes. To tell two elections of one
+    node apart, compare ``epoch`` or ``at_ms``.
+
     Attributes:
         node: The leader's node number.
-        epoch: Its epoch (its term, in Raft), or 0 if the protocol has no epochs.
+        epoch: Its epoch, or 0 if the protocol has no epochs. The protocol's own word works too,
+            such as ``leader.term`` for Raft and ``leader.ballot`` for Paxos.
         at_ms: When the leader was observed, in ms since the start.
+        epoch_word: The protocol's word for an epoch.
     """
 
     node: int
     epoch: int
     at_ms: float
+    epoch_word: str = dataclasses.field(default="epoch", repr=False)
+
+    def __eq__(self, other: object) -> bool:
+        return self.node == (other.node if isinstance(other, (Leader, Node)) else other)
+
+    def __hash__(self) -> int:
+        return hash(self.node)
+
+    def __getattr__(self, name: str) -> int:
+        if name == self.epoch_word:
+            return self.epoch
+        raise _no_attribute(self, name, self.epoch_word)
 
 
 @explained
@@ -41,8 +72,15 @@ class NoLeader:
     reason: str
     at_ms: float
 
-    def __bool__(self) -> bool:
+    def __bool__(self) -> Literal[False]:
         return False
+
+    # Type checkers must not see this method, so that they still demand an ``if leader:``.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            reason = vars(self).get("reason")
+            raise AttributeError(f"there is no leader, and so no {name!r}: {reason}")
 
 
 @explained
@@ -72,12 +110,16 @@ class LogEntry:
 class Node:
     """A node's state at one moment.
 
+    The fields of its disk and memory are attributes too, as in ``node.voted_for``. If a field has
+    the name of an attribute below, write ``node["log"]``. Two nodes are equal if their states are.
+    A node also equals its own label, so ``node == cluster.leader`` works.
+
     Attributes:
         node: Its number.
         kind: "member", or the kind of service.
         role: follower, candidate, leader, down, paused or service.
         leader: The leader that it follows, or 0 if there is none.
-        epoch: Its epoch (its term, in Raft).
+        epoch: Its epoch. The protocol's own word works too, such as ``node.term`` for Raft.
         clock_ms: What its wall clock shows.
         disk: Its persistent state, by field.
         durable: The persistent state that it would be left with if it crashed now.
@@ -85,6 +127,7 @@ class Node:
         timers_due_ms: Its armed timers and when they expire, in ms since the start.
         log: Its replicated log, or None if the protocol has none.
         options: The options that were set for this node. They override ``cluster.options``.
+        epoch_word: The protocol's word for an epoch.
     """
 
     node: int
@@ -99,17 +142,94 @@ class Node:
     timers_due_ms: dict[str, float]
     log: list[LogEntry] | None = dataclasses.field(default=None, repr=False)
     options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
+    epoch_word: str = dataclasses.field(default="epoch", repr=False)
 
-    def __getitem__(self, field: str) -> Any:
+    def _fields(self) -> dict[str, Any]:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
         # If the cluster has a `Resource`, the election protocol's fields are nested under the key
         # "election", so search there too.
         parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
+        fields: dict[str, Any] = {}
         for part in parts:
-            if field in part:
-                return part[field]
-        names = [name for part in parts for name in part]
-        raise KeyError(f"{field!r}: {meant(field, names, 'this node has')}")
+            fields |= {name: value for name, value in part.items() if name not in fields}
+        return fields
+
+    def __getitem__(self, field: str) -> Any:
+        fields = self._fields()
+        if field not in fields:
+            raise KeyError(f"{field!r}: {meant(field, fields, 'this node has')}")
+        return fields[field]
+
+    def __getattr__(self, name: str) -> Any:
+        if name == self.epoch_word:
+            return self.epoch
+        # Copying and unpickling look up attributes on an object that has no state yet.
+        fields = self._fields() if vars(self) else {}
+        if name in fields:
+            return fields[name]
+        raise _no_attribute(self, name, self.epoch_word, map(str, fields))
+
+    def __eq__(self, other: object) -> bool:
+        return vars(self) == vars(other) if isinstance(other, Node) else other == self.node
+
+
+class Nodes(Mapping[Any, Node]):
+    """The states of a cluster's nodes at one moment, by label. It prints as a table.
+
+    As with a dict, a loop gives the labels, and ``values()`` gives each `Node`. The members come
+    first, and then the services.
+    """
+
+    _MAX_ROWS = 60
+
+    def __init__(self, nodes: Iterable[Node]) -> None:
+        self._nodes = {node.node: node for node in nodes}
+
+    def __getitem__(self, node: Any) -> Node:
+        label = node.node if isinstance(node, (Leader, Node)) else node
+        if isinstance(label, slice) or label not in self._nodes:
+            labels = ", ".join(map(repr, list(self)[:10])) + (", ..." if len(self) > 10 else "")
+            raise KeyError(f"node={label!r}: must be a label, not a position: one of {labels}")
+        return self._nodes[label]
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._nodes)
+
+    def __len__(self) -> int:
+        return len(self._nodes)
+
+    def _table(self) -> tuple[list[list[str]], str]:
+        """Returns the rows of the table, with the header first, and a note on rows left out."""
+        nodes = list(self._nodes.values())
+        names = ["node", "role", "leader"]
+        if any(node.kind != "member" for node in nodes):
+            names.insert(1, "kind")
+        if any(node.epoch for node in nodes):
+            names.append(nodes[0].epoch_word)
+
+        def cell(node: Node, name: str) -> str:
+            value = getattr(node, name)
+            unknown = value is None or (node.role == "down" and name == node.epoch_word)
+            return "-" if unknown else str(value)
+
+        rows = [[cell(node, name) for name in names] for node in nodes[: self._MAX_ROWS]]
+        more = len(nodes) - len(rows)
+        return [names, *rows], f"... and {more:,} more" if more else ""
+
+    def __repr__(self) -> str:
+        rows, note = self._table()
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        return "\n".join([*lines, note] if note else lines)
+
+    def _repr_html_(self) -> str:
+        rows, note = self._table()
+
+        def line(tag: str, cells: list[str]) -> str:
+            return f"<tr>{''.join(f'<{tag}>{html.escape(c)}</{tag}>' for c in cells)}</tr>"
+
+        body = "".join(line("td", row) for row in rows[1:])
+        return f"<table>{line('th', rows[0])}{body}</table>{note}"
 
 
 class Metrics(Named[Any]):

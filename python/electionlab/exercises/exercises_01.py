@@ -30,7 +30,7 @@ def _split_bully() -> Cluster:
     - each side elects its own highest node.
 """)
 def _judge_leaders(answer: Iterable[int]) -> Judgement:
-    leaders = [node.node for node in _split_bully().nodes if node.role == "leader"]
+    leaders = [node.node for node in _split_bully().nodes.values() if node.role == "leader"]
     given = sorted(answer)
     if given == leaders:
         return right(
@@ -88,10 +88,10 @@ def _judge_predicate(answer: Callable[[Any], bool]) -> Judgement:
         cluster = split.fork()
         cluster.heal()
         cluster.run_for(5 * seed)
-        leaders = sum(node.role == "leader" for node in cluster.nodes)
+        leaders = sum(node.role == "leader" for node in cluster.nodes.values())
         shown.append((f"a cluster {5 * seed} ms after a partition heals", cluster, leaders > 1))
     for what, cluster, truth in shown:
-        said = truth_value(answer(cluster.nodes))
+        said = truth_value(answer(list(cluster.nodes.values())))
         if said is not truth:
             return wrong(f"your function returns {said} for {what}.")
     return right(f"your function gave the correct result for all {len(shown)} clusters.")

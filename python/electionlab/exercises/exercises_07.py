@@ -105,7 +105,7 @@ def _is_replaced(nodes: int, hearing: int) -> bool:
     if hearing < nodes:
         cluster.cut(1, range(hearing + 1, nodes + 1), both_ways=True)
     cluster.run(until=5000)
-    return any(node.role == "leader" for node in cluster.nodes[1:])
+    return any(node.role == "leader" for node in list(cluster.nodes.values())[1:])
 
 
 @exercise("""

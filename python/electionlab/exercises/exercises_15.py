@@ -31,7 +31,7 @@ def _leader_on_each_side() -> bool:
     cluster = Cluster(PROTOCOLS["raft"](nodes=_NODES), seed=1)
     cluster.partition([1, 2], [3, 4, 5])
     cluster.run(until=3000)
-    leading = {node.node for node in cluster.nodes if node.role == "leader"}
+    leading = {node.node for node in cluster.nodes.values() if node.role == "leader"}
     return bool(leading & {1, 2}) and bool(leading & {3, 4, 5})
 
 

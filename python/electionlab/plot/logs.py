@@ -74,7 +74,7 @@ def plot_logs(
     Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, Figure 7.
     """
     name = cluster.protocol.name
-    nodes = [n for n in cluster.nodes if n.kind == "member" and n.log is not None]
+    nodes = [n for n in cluster.nodes.values() if n.kind == "member" and n.log is not None]
     if not nodes:
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
     logs, word, pitch = [n.log or [] for n in nodes], epoch_word(name), _LARGE + 8
@@ -345,7 +345,7 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
         int(c["step"][times <= t].max(initial=0)) for t in (lanes.start_ms, lanes.end_ms)
     )
     cluster.seek(last)
-    members = cluster.nodes[: lanes.trace.nodes]
+    members = list(cluster.nodes.values())[: lanes.trace.nodes]
     if last - first > _MAX_EVENTS or any(len(n.log or []) > _MAX_ENTRIES for n in members):
         return members, []
     known: dict[int, Log] = {n.node: [] for n in members if n.node in lanes}

@@ -56,7 +56,7 @@ def plot_cluster(
     Returns:
         The axes. They have no ticks, because the positions have no unit.
     """
-    nodes = cluster.nodes
+    nodes = list(cluster.nodes.values())
     ax = style.axes_or_new(ax, 5.2, 5.2)
     places = _places(cluster.members, len(nodes))
     diameter = _node_points(len(nodes)) * sizes.current().height_share

@@ -64,16 +64,16 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"Node (\d) misses the leader",
      lambda m, n: role(m[0], n) == "candidate" and timer_ran_out(m, n, "leader")),
     (r"asks? for (?:the|their|)\s*votes? in term (\d)",
-     lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes)),
+     lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes.values())),
     (r"Node (\d) still has its vote, so it says yes",
      lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n))),
     (r"Node (\d) has voted for itself, so it says no to node (\d)",
      lambda m, n, to: m[0].node(int(n))["voted_for"] == int(n)
      and any(not f["granted"] for f in in_flight(m[0], "VoteReply", n, to))),
     (r"^(Two) votes against two", lambda m, k: sorted(
-        votes(m[0], x.node) for x in m[0].nodes if x.role == "candidate") == [2, 2]),
+        votes(m[0], x.node) for x in m[0].nodes.values() if x.role == "candidate") == [2, 2]),
     (r"nobody wins term (\d)",
-     lambda m, t: not m[0].acting_leaders and all(x.epoch == int(t) for x in m[0].nodes)),
+     lambda m, t: not m[0].acting_leaders and all(x.epoch == int(t) for x in m[0].nodes.values())),
     (r"Node (\d) is higher than node (\d), so it answers",
      lambda m, a, b: a > b and bool(in_flight(m[0], "Ok", a, b))),
     (r"node (\d) is down", lambda m, n: role(m[0], n) == "down"),
@@ -136,7 +136,7 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     assert at(story, "Node 1 tries again").leader is None
     again = in_flight(at(story, "The promises tell"), "Accept", "1", "2")
     assert again[0]["proposal"]["value"] == 2
-    assert {n.leader for n in at(story, "Now every node").nodes} == {2}
+    assert {n.leader for n in at(story, "Now every node").nodes.values()} == {2}
     story = story_named("zookeeper")
     assert in_flight(at(story, "The service has heard nothing"), "WatchEvent", "4", "2")
     story = story_named("lease")

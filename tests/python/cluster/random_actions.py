@@ -52,7 +52,7 @@ def some_action(cluster: el.Cluster, rng: random.Random) -> el.actions.Action:
             lambda: el.actions.duplicate(message),
             lambda: el.actions.delay(message, rng.uniform(0, 50)),
         ]
-    armed = [(n.node, t) for n in cluster.nodes for t in n.timers_due_ms]
+    armed = [(n.node, t) for n in cluster.nodes.values() for t in n.timers_due_ms]
     if armed:
         actions += 3 * [lambda: el.actions.fire(*rng.choice(armed))]
     action: el.actions.Action = rng.choice(actions)()

@@ -97,11 +97,11 @@ def test_run_stops_when_a_condition_holds() -> None:
     def candidate(c: el.Cluster) -> bool:
         assert c is cluster
         seen.append(c.event_count)
-        return any(node.role == "candidate" for node in c.nodes)
+        return any(node.role == "candidate" for node in c.nodes.values())
 
     assert cluster.run(candidate) is True
     assert seen == list(range(cluster.event_count + 1))
-    assert [n.role for n in cluster.nodes].count("candidate") == 1
+    assert [n.role for n in cluster.nodes.values()].count("candidate") == 1
     events = cluster.event_count
     assert cluster.run(candidate) is True  # holds already
     assert cluster.event_count == events
@@ -120,7 +120,7 @@ def test_run_stops_at_a_named_outcome() -> None:
     assert not cluster.agreed
     assert cluster.run(stop="agreement")
     assert cluster.agreed
-    assert [n.leader for n in cluster.nodes] == 3 * [cluster.leader]
+    assert [n.leader for n in cluster.nodes.values()] == 3 * [cluster.leader]
     cluster.at(cluster.now + 100, el.actions.crash("leader"))
     assert cluster.run_for(1000, stop="no_leader")
     assert cluster.acting_leaders == 0
@@ -145,10 +145,10 @@ def test_run_until_leader_returns_the_leader(protocol: Any) -> None:
     assert cluster.node(leader.node).role == "leader"
     assert leader.epoch == cluster.node(leader.node).epoch
     assert f"leader={leader.node}" in repr(cluster)
-    assert cluster.run_until_leader() == leader
+    assert vars(cluster.run_until_leader()) == vars(leader)
     agreed = cluster.run_until_leader(agreed=True)
     assert agreed
-    assert {n.leader for n in cluster.nodes} == {cluster.leader}
+    assert {n.leader for n in cluster.nodes.values()} == {cluster.leader}
     now = cluster.now
     for node in range(1, 5):
         cluster.crash(node)
@@ -280,7 +280,7 @@ def test_a_node_exposes_its_fields_by_name() -> None:
     assert len(leader["votes"]) >= 2
     assert leader.clock_ms == cluster.now
     assert list(leader.timers_due_ms) == ["heartbeat"]
-    assert [n.node for n in cluster.nodes] == [1, 2, 3]
+    assert [n.node for n in cluster.nodes.values()] == [1, 2, 3]
     assert cluster.node(np.int64(2)) == cluster.node(2)
     with pytest.raises(KeyError, match=r"'trem': .*his node has current_term, voted_for"):
         leader["trem"]

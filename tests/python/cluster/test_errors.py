@@ -486,7 +486,7 @@ def test_an_epoch_condition_is_refused_for_a_protocol_without_epochs(name: str) 
         el.Cluster(protocol, actions=[condition])
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(2000)
-    assert max(node.epoch for node in cluster.nodes) == 0
+    assert max(node.epoch for node in cluster.nodes.values()) == 0
     state = whole_state(cluster)
     with pytest.raises(ValueError, match=r"when\.epoch=2"):
         cluster.act(condition)

@@ -195,7 +195,7 @@ def test_clock_cpu_and_disk_faults_take_effect() -> None:
     for timer, at in cluster.node(1).timers_due_ms.items():
         assert at == pytest.approx(now + (due[timer] - now) / 1.2, abs=1e-3)
     cluster.crash("leader")
-    slow, writer = [n.node for n in cluster.nodes if n.role != "down"]
+    slow, writer = [n.node for n in cluster.nodes.values() if n.role != "down"]
     cluster.slow(slow, 30)
     cluster.set_disk(writer, (40, 50))
     cluster.set_clock(writer, drift_ppm=5000)
@@ -258,7 +258,7 @@ def test_faults_can_apply_before_the_first_event() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.actions.crash(3), el.actions.pause(2)])
     assert took(cluster, "crash") == took(cluster, "pause") == 1
     cluster.run_for(2000)
-    assert [n.role for n in cluster.nodes[1:]] == ["down", "down"]
+    assert [n.role for n in list(cluster.nodes.values())[1:]] == ["down", "down"]
     assert cluster.leader is None
     cluster.resume(2)
     leader = cluster.run_until_leader()
@@ -290,8 +290,8 @@ def test_cut_and_heal_as_dicts_are_one_way_by_default() -> None:
 
 def test_a_crash_during_a_write_loses_the_write() -> None:
     cluster = el.Cluster(el.Raft(3), machine=el.Machine(write_delay_ms=20), seed=3)
-    cluster.run(lambda c: any(n.role == "candidate" for n in c.nodes))
-    [candidate] = [n.node for n in cluster.nodes if n.role == "candidate"]
+    cluster.run(lambda c: any(n.role == "candidate" for n in c.nodes.values()))
+    [candidate] = [n.node for n in cluster.nodes.values() if n.role == "candidate"]
     cluster.crash(candidate)
     assert cluster.node(candidate).durable["current_term"] == 0
     assert cluster.fault_report["writes_lost"] == 1

@@ -150,7 +150,7 @@ def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> No
         assert cluster.settle()
         assert cluster.now == 0
         assert not messages_in_flight(cluster)
-        outcomes.add(str([(node.role, node.leader) for node in cluster.nodes]))
+        outcomes.add(str([(node.role, node.leader) for node in cluster.nodes.values()]))
     # These make random choices.
     if name not in ("itai_rodeh", "flood_max", "swim", "zk_recipe", "zk_lock"):
         assert len(outcomes) == 1
@@ -196,11 +196,13 @@ def test_tick_advances_time_at_one_node_only() -> None:
     assert leader
     now, due, clocks = cluster.now, cluster.node(leader).timers_due_ms, []
     sent = cluster.metrics["messages"]["by_kind"]["Heartbeat"]["sent"]
-    clocks = [node.clock_ms for node in cluster.nodes]
+    clocks = [node.clock_ms for node in cluster.nodes.values()]
     cluster.tick("leader", 500)
     assert cluster.now == now
     assert cluster.metrics["messages"]["by_kind"]["Heartbeat"]["sent"] == sent + 2 * 10
-    passed = [node.clock_ms - clock for node, clock in zip(cluster.nodes, clocks, strict=True)]
+    passed = [
+        node.clock_ms - clock for node, clock in zip(cluster.nodes.values(), clocks, strict=True)
+    ]
     assert passed == pytest.approx([500.0 * (n == leader) for n in (1, 2, 3)])
     assert cluster.node(leader).timers_due_ms == pytest.approx(due)
 
@@ -223,7 +225,7 @@ def test_every_field_of_every_protocol_can_be_set() -> None:
     for name, protocol in el.protocols.PROTOCOLS.items():
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
-        for node in cluster.nodes:
+        for node in cluster.nodes.values():
             both = {*node.disk} & {*node.memory}  # a field in both is set in both
             fields = {
                 name: value
@@ -263,7 +265,7 @@ def test_a_node_can_be_started_manually() -> None:
 def test_run_until_a_condition_respects_its_time_limit() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run({"role": "candidate"}, within_ms=1000)
-    assert [node.role for node in cluster.nodes].count("candidate") == 1
+    assert [node.role for node in cluster.nodes.values()].count("candidate") == 1
     assert cluster.run({"role": "candidate"}, within_ms=0)
     assert not cluster.run({"epoch": 99}, within_ms=50)
     now = cluster.now
@@ -420,7 +422,7 @@ def test_python_protocols_support_manual_stepping() -> None:
     cluster.send("Add", 3, 2, by=100)
     cluster.set_state(3, sum=1000)
     cluster.settle()
-    assert [node.disk["sum"] for node in cluster.nodes] == [0, 110, 1010]
+    assert [node.disk["sum"] for node in cluster.nodes.values()] == [0, 110, 1010]
     with pytest.raises(ValueError, match="set_state='total': is not a field of node 1"):
         cluster.set_state(1, total=3)
     assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)

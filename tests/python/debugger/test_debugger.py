@@ -107,7 +107,7 @@ def test_run_to_leader_finds_a_second_leader_even_without_epochs() -> None:
     assert s.cluster.leader == 3
     ask(s, "act", actions=[{"action": "partition", "groups": [[3], [1, 2]]}])
     assert ask(s, "run_to", what="leader")["note"] == ""
-    assert {n.node for n in s.cluster.nodes if n.role == "leader"} == {2, 3}
+    assert {n.node for n in s.cluster.nodes.values() if n.role == "leader"} == {2, 3}
 
 
 def test_bookmarks_round_trip(tmp_path: Path) -> None:
@@ -338,7 +338,9 @@ def test_the_html_export_contains_every_state_and_the_trace(protocol: Any, tmp_p
     for event, line in enumerate(states):
         state = line if event % 128 == 0 else patched(state, line)
         assert state == ask(live, "seek", event=event)["snapshot"]
-        assert [n["role"] for n in state["nodes"].values()] == [n.role for n in cluster.nodes]
+        assert [n["role"] for n in state["nodes"].values()] == [
+            n.role for n in cluster.nodes.values()
+        ]
     assert lines[2 + rows + events : -1] == list(trace.file_lines())[:-1]
 
 

@@ -18,10 +18,10 @@ HASTY = {3: {"election_timeout_ms": (30, 45)}}
 def test_only_the_named_node_gets_the_options() -> None:
     cluster = el.Cluster(el.Raft(3, election_timeout_ms=200), options=HASTY, seed=1)
     cluster.settle()
-    first, second, third = (node.timers_due_ms["election"] for node in cluster.nodes)
+    first, second, third = (node.timers_due_ms["election"] for node in cluster.nodes.values())
     assert first == second == 200
     assert 30 <= third <= 45
-    assert [bool(node.options) for node in cluster.nodes] == [False, False, True]
+    assert [bool(node.options) for node in cluster.nodes.values()] == [False, False, True]
 
 
 def test_changes_add_up_survive_a_crash_and_can_be_undone(tmp_path: Path) -> None:
@@ -163,7 +163,7 @@ def test_node_options_of_a_python_protocol_are_its_constructor_arguments() -> No
     cluster = el.Cluster(Alarm(3, wait_ms=20), options={2: {"wait_ms": 30}})
     cluster.set_options(3, wait_ms=40)
     cluster.settle()
-    assert [node.timers_due_ms["ring"] for node in cluster.nodes] == [20, 30, 40]
+    assert [node.timers_due_ms["ring"] for node in cluster.nodes.values()] == [20, 30, 40]
     with pytest.raises(ValueError, match="did you mean 'wait_ms'"):
         cluster.set_options(1, wait=1)
     with pytest.raises(ValueError, match="must not change the cluster's nodes"):

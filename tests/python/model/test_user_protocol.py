@@ -85,7 +85,9 @@ def test_a_python_port_gives_the_same_run_as_the_built_in_protocol(
         assert kinds.pop(kind) == {"sent": 0, "delivered": 0}
     assert metrics[0] == metrics[1]
     assert dict(both[0].fault_report) == dict(both[1].fault_report)
-    assert [n.timers_due_ms for n in both[0].nodes] == [n.timers_due_ms for n in both[1].nodes]
+    assert [n.timers_due_ms for n in both[0].nodes.values()] == [
+        n.timers_due_ms for n in both[1].nodes.values()
+    ]
     assert [(p.at_ms, p.fields) for p in both[0].pending] == [
         (p.at_ms, p.fields) for p in both[1].pending
     ]
@@ -254,7 +256,7 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     assert len(watched) == 12
     cluster.crash(1)
     cluster.run_for(70)
-    assert [n["suspected"] for n in cluster.nodes[1:]] == [[1], [1], [1]]
+    assert [n["suspected"] for n in list(cluster.nodes.values())[1:]] == [[1], [1], [1]]
     assert cluster.leader == 2
     reported = [entry for entry in cluster.node(3)["expired"] if entry[0] == "suspect"]
     assert reported == [["suspect", 1]]
@@ -348,9 +350,13 @@ def test_a_command_reaches_its_handler_and_is_replayed(tmp_path: Path) -> None:
     assert (event.kind, event.action, event.node) == ("action", "command", 2)
     assert cluster.node(2)["value"] == [7, {"a": None}]
     cluster.run(40)
-    assert [n["value"] for n in cluster.nodes] == [[7, {"a": None}]] * 3
+    assert [n["value"] for n in cluster.nodes.values()] == [[7, {"a": None}]] * 3
     cluster.run(60)
-    assert [n["value"] for n in cluster.nodes] == [[7, {"a": None}], [7, {"a": None}], None]
+    assert [n["value"] for n in cluster.nodes.values()] == [
+        [7, {"a": None}],
+        [7, {"a": None}],
+        None,
+    ]
     assert 'node 2: command Write(value [7, {"a": null}])' in str(cluster.trace)
     assert "node 3: command Forget" in str(cluster.trace)
     assert cluster.fault_report["actions"]["command"] == {"asked": 2, "effective": 2}
@@ -436,8 +442,14 @@ def test_services_are_numbered_after_the_members() -> None:
     cluster = el.Cluster(LeaseElection(3, fencing=True), seed=3)
     cluster.run_until_leader(agreed=True)
     assert (cluster.members, cluster.actors) == (3, 5)
-    assert [n.kind for n in cluster.nodes] == ["member", "member", "member", "lock", "storage"]
-    assert [n.role for n in cluster.nodes[3:]] == ["service", "service"]
+    assert [n.kind for n in cluster.nodes.values()] == [
+        "member",
+        "member",
+        "member",
+        "lock",
+        "storage",
+    ]
+    assert [n.role for n in list(cluster.nodes.values())[3:]] == ["service", "service"]
     assert cluster.trace.actors == 5
     assert [entry["node"] for entry in cluster.metrics["messages"]["by_node"]] == [1, 2, 3, 4, 5]
     assert {p.kind for p in cluster.pending} <= {"timer", "message"}
@@ -584,7 +596,7 @@ def test_a_handlers_exception_propagates_and_the_cluster_keeps_its_state(drive: 
     if twin.now < cluster.now:
         twin.run(cluster.now, max_events=0)
     assert whole_state(cluster)["trace"] == whole_state(twin)["trace"]
-    assert [n.memory for n in cluster.nodes] == [n.memory for n in twin.nodes]
+    assert [n.memory for n in cluster.nodes.values()] == [n.memory for n in twin.nodes.values()]
     cluster.run(max_events=300)
     twin.run(max_events=300)
     assert whole_state(cluster) == whole_state(twin)
@@ -825,7 +837,7 @@ class Mutator(el.UserProtocol):
 def test_states_and_messages_are_copies() -> None:
     cluster = el.Cluster(Mutator(3), seed=1)
     cluster.run()
-    assert [n["seen"] for n in cluster.nodes] == [[1], [2], [3]]
+    assert [n["seen"] for n in cluster.nodes.values()] == [[1], [2], [3]]
     assert cluster.node(1).memory == {
         "seen": [1], "best": {"x": {1, 2, 3}}, "much": (1.5, 2.0),
     }  # fmt: skip

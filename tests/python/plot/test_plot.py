@@ -515,12 +515,14 @@ def test_roles_differ_by_more_than_colour() -> None:
 
 def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
-    cluster.run(lambda c: any(n.role == "candidate" and len(n["votes"]) == 2 for n in c.nodes))
+    cluster.run(
+        lambda c: any(n.role == "candidate" and len(n["votes"]) == 2 for n in c.nodes.values())
+    )
     cluster.cut(1, 2, both_ways=False)
-    candidate = next(n for n in cluster.nodes if n.role == "candidate")
+    candidate = next(n for n in cluster.nodes.values() if n.role == "candidate")
     voters = [
         n
-        for n in cluster.nodes
+        for n in cluster.nodes.values()
         if n["voted_for"] == candidate.node != n.node and n["current_term"] == candidate.epoch
     ]
     ax = plot.plot_cluster(cluster)
@@ -536,7 +538,7 @@ def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
     assert "cut 1→2" in texts_of(ax)
     assert {"follower", "candidate", "VoteReply", "link cut", "has voted for"} <= set(legend_of(ax))
     for role in ("follower", "candidate", "leader", "down"):
-        assert points(ax, f"nodes-{role}") == sum(n.role == role for n in cluster.nodes)
+        assert points(ax, f"nodes-{role}") == sum(n.role == role for n in cluster.nodes.values())
 
 
 def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
@@ -559,8 +561,8 @@ def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
 def test_a_vote_of_an_older_term_is_not_drawn() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2)
     leader = cluster.run_until_leader().node
-    voter = next(n.node for n in cluster.nodes if n["voted_for"] == leader != n.node)
-    votes = sum(n["voted_for"] == leader != n.node for n in cluster.nodes)
+    voter = next(n.node for n in cluster.nodes.values() if n["voted_for"] == leader != n.node)
+    votes = sum(n["voted_for"] == leader != n.node for n in cluster.nodes.values())
     assert len(artists(plot.plot_cluster(cluster), "vote")) == votes > 0
     cluster.crash(voter)  # its disk remembers the vote of term 1
     cluster.crash(leader)

@@ -65,7 +65,7 @@ class Group(el.Cluster):
         self.set_state(node, leader=0, extensions=extensions)
 
     def each(self, field: str) -> list[Any]:
-        return [node[field] for node in self.nodes]
+        return [node[field] for node in self.nodes.values()]
 
     def labels(self, node: int) -> list[str]:
         return [entry.label for entry in self.logs[node]]

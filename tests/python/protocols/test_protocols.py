@@ -40,7 +40,7 @@ def test_a_leader_that_crashes_at_any_time_is_replaced(protocol: Any, nodes: int
             assert "a quorum of 2 needs 2" in new.reason
             continue
         assert new, (protocol, nodes, seed, new)
-        live = [n for n in cluster.nodes if n.role != "down"]
+        live = [n for n in cluster.nodes.values() if n.role != "down"]
         assert len(live) == nodes - 1
         assert {n.leader for n in live} == {new.node}
         assert [n.node for n in live if n.role == "leader"] == [new.node]

@@ -105,11 +105,11 @@ def test_the_refusal_of_an_old_heartbeat_confirms_no_read() -> None:
 def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:
     cluster = el.Cluster(el.Raft(5, terms=[5] * 5), initial_leader=3)
     cluster.run(until=1)
-    assert [(node.leader, node.epoch) for node in cluster.nodes] == [(3, 6)] * 5
+    assert [(node.leader, node.epoch) for node in cluster.nodes.values()] == [(3, 6)] * 5
     assert not cluster.violations
     cluster = el.Cluster(el.Raft(3, logs=[(2, 3), (7, 9), (2, 2)]), initial_leader=2)
     cluster.run(until=1)
-    assert {node.epoch for node in cluster.nodes} == {8}
+    assert {node.epoch for node in cluster.nodes.values()} == {8}
 
 
 @pytest.mark.parametrize(

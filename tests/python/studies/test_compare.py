@@ -90,7 +90,7 @@ def test_every_fault_of_the_requirements_study_takes_effect() -> None:
     drift = FAULTS["drift"].during(FaultContext(300, 1000, 5, 5, 1))["machine"]
     cluster = el.Cluster(el.Bully(5), machine=drift, seed=1)
     cluster.run(until=1000)
-    assert {node.clock_ms for node in cluster.nodes} != {1000.0}
+    assert {node.clock_ms for node in cluster.nodes.values()} != {1000.0}
 
 
 def test_partitions_include_services_and_are_reproducible() -> None:
@@ -263,12 +263,12 @@ def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> No
         trouble = FAULTS["crash"].during(FaultContext(T, 60 * T, 5, 5, seed))
         cluster = el.Cluster(comparable("viewstamped"), seed=seed, record=False, **trouble)
         cluster.run(until=60 * T)
-        for node in cluster.nodes:
+        for node in cluster.nodes.values():
             if node.role == "down":
                 cluster.restart(node.node)
         if not cluster.run_until_leader(200 * T, agreed=True):
             stuck += 1
-            status = [node.memory["status"] for node in cluster.nodes]
+            status = [node.memory["status"] for node in cluster.nodes.values()]
             assert status.count("recovering") > 2, (seed, status)
     assert stuck > 0
 

@@ -131,7 +131,7 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for label, options in (("plain", {}), ("pre_vote", {"pre_vote": True})):
         cluster = clusters[label] = _rejoining(seed, options)
-        facts[f"{label}_highest_term"] = max(node.epoch for node in cluster.nodes)
+        facts[f"{label}_highest_term"] = max(node.epoch for node in cluster.nodes.values())
         facts[f"{label}_leader_changes"] = cluster.metrics["leader_changes"]
         facts[f"{label}_no_leader_ms"] = cluster.metrics["no_leader_ms"]
         facts[f"{label}_runs_with_the_leader_unseated"] = count(

@@ -429,7 +429,9 @@ def _stale_reads(reads: str, seed: int) -> dict[str, int]:
         cluster.command(1, "Read")
         new = cluster.node(1)["extensions"]["reads"]["answered"] - before
         answered += new
-        stale += new * any(n.role == "leader" and n.epoch > 1 for n in cluster.nodes[1:])
+        stale += new * any(
+            n.role == "leader" and n.epoch > 1 for n in cluster.nodes.values() if n.node != 1
+        )
     return {"answered": answered, "stale": stale}
 
 

@@ -52,7 +52,7 @@ def faulty_cluster(
 def end_faults(cluster: Cluster) -> None:
     """Heals all links, restarts every crashed member, and resumes every paused member."""
     cluster.heal()
-    for node in cluster.nodes[: cluster.members]:
+    for node in list(cluster.nodes.values())[: cluster.members]:
         if node.role == "down":
             cluster.restart(node.node)
         elif node.role == "paused":
@@ -177,7 +177,7 @@ def ending(
     cluster.run(until=end_ms)
     end_faults(cluster)
     cluster.run_for(patience_ms)
-    leaders = sum(node.role == "leader" for node in cluster.nodes[:nodes])
+    leaders = sum(node.role == "leader" for node in list(cluster.nodes.values())[:nodes])
     return {"leaders": leaders, "agreed": bool(cluster.run_until_leader(0, agreed=True))}
 
 

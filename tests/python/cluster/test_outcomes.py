@@ -1,0 +1,80 @@
+"""The values that a cluster returns: the mapping of nodes, nodes, leaders and failovers."""
+
+from __future__ import annotations
+
+import copy
+import pickle
+from typing import Any
+
+import pytest
+
+import electionlab as el
+
+
+def led(protocol: Any = None) -> el.Cluster:
+    cluster = el.Cluster(protocol or el.Raft(5), seed=7)
+    assert cluster.run_until_leader(agreed=True)
+    return cluster
+
+
+def test_nodes_is_a_read_only_snapshot_by_label() -> None:
+    cluster = led()
+    nodes = cluster.nodes
+    assert list(nodes) == [1, 2, 3, 4, 5]
+    assert nodes[1] == cluster.node(1)
+    assert nodes[cluster.run_until_leader()].role == nodes[nodes[5]].role == "leader"
+    cluster.crash(5)
+    assert (nodes[5].role, cluster.nodes[5].role) == ("leader", "down")
+    for position in (0, -1, slice(1, None)):
+        with pytest.raises(KeyError, match="1, 2, 3, 4, 5"):
+            nodes[position]
+    with pytest.raises(TypeError):
+        nodes[1] = nodes[2]  # type: ignore[index]
+
+
+def test_nodes_prints_as_a_table() -> None:
+    cluster = led()
+    rows = [line.split() for line in repr(cluster.nodes).splitlines()]
+    assert rows[0] == ["node", "role", "leader", "term"]
+    assert rows[5:] == [["5", "leader", "5", "1"]]
+    assert cluster.nodes._repr_html_().count("<tr>") == 6
+    assert "lease manager" in repr(led(el.Lease(2)).nodes)
+    assert "40 more" in repr(el.Cluster(el.Bully(100)).nodes)
+
+
+def test_the_epoch_has_the_protocols_own_name() -> None:
+    raft, paxos = led(), led(el.MultiPaxos(3))
+    assert raft.run_until_leader().term == raft.node(2).term == 1
+    assert paxos.run_until_leader().ballot == paxos.node("leader").ballot > 0
+    for value in (paxos.run_until_leader(), paxos.node(1)):
+        with pytest.raises(AttributeError, match=r"\.ballot"):
+            _ = value.term
+
+
+def test_the_fields_of_a_node_are_attributes() -> None:
+    node = led().node(1)
+    assert node.voted_for == node["voted_for"] == 5
+    with pytest.raises(AttributeError, match="'voted_for'"):
+        _ = node.votedfor
+    assert pickle.loads(pickle.dumps(node)) == copy.deepcopy(node) == node
+
+
+def test_leaders_and_nodes_equal_their_label() -> None:
+    cluster = led()
+    old = cluster.run_until_leader()
+    cluster.run_for(100)
+    assert cluster.run_until_leader() == old == cluster.leader == cluster.node(5) == old
+    assert not cluster.run_until_leader() != cluster.leader  # noqa: SIM202
+    assert old in {5, 6}
+    assert old != 4
+    assert cluster.node(4) != cluster.leader
+    assert pickle.loads(pickle.dumps(old)).term == 1
+
+
+def test_asking_for_the_node_of_no_leader_shows_the_reason() -> None:
+    nobody = el.Cluster(el.Raft(3), seed=1).run_until_leader(1)
+    assert not nobody
+    with pytest.raises(AttributeError) as error:
+        _ = nobody.node  # type: ignore[attr-defined]
+    assert nobody.reason in str(error.value)
+    assert pickle.loads(pickle.dumps(nobody)) == nobody
