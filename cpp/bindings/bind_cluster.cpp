@@ -377,6 +377,16 @@ void bind_cluster(py::module_& m) {
             "faults", [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
             "How often each fault was requested and took effect.")
         .def(
+            "actions_without_effect",
+            [](const Cluster& c) {
+                std::int64_t count = 0;
+                for (std::size_t kind = 0; kind < action_kinds; ++kind) {
+                    count += c.fault_counts().asked[kind] - c.fault_counts().effective[kind];
+                }
+                return count;
+            },
+            "How many actions have had no effect so far.")
+        .def(
             "traffic", [](const Cluster& c) { return to_python(c.traffic()); },
             "Messages sent, delivered and dropped, by kind and by node.")
         .def("trace_copy", &trace_copy, "A copy of the trace so far.")

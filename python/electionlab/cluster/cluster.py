@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 # The methods that `Cluster` inherits from the C++ engine for internal use. `Cluster.__dir__` hides
 # them from users.
 _ENGINE_METHODS = {
+    "actions_without_effect",
     "failovers", "faults", "forked", "journal", "leader_id", "measures", "node_fields", "now_ns",
     "peek_trace", "pending_events", "python_state", "replay", "run_engine", "settle_step",
     "start_trial", "trace_copy", "traffic",
