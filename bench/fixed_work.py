@@ -93,7 +93,7 @@ def inside(module: str, marks: str) -> None:
     core.run_trials("raft", 3, {}, {}, CRASH, trials=1, threads=1)
     mark = ctypes.CDLL(marks)
     warm = {"seed": 1, "initial_leader": 1}
-    figure16 = {"heartbeat_interval_ms": 75.0, "logs": [(1, 2), (1, 2), (1, 2), (1, 1), (1, 1)]}
+    figure16 = {"heartbeat_interval_ms": 75.0, "logs": [[1, 1], [1, 1], [1, 1], [1], [1]]}
     constant = warm | {"network": {"one_way_delay_ms": 5.0}}
     work: list[tuple[str, str, Callable[[], int]]] = [
         ("heartbeats of Raft, 5 nodes", "event", heartbeats(core, 5)),

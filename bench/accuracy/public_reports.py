@@ -39,8 +39,8 @@ PATIENT: Options = {
 CHECKED: Options = {"pre_vote": True, "check_quorum": True}
 PAUSE: Options = {"partition_handling": "pause_minority"}
 #: Last log entries. In the first case node 2 lacks one entry, and in the second node 3 lacks seven.
-BEHIND = [(1, 5), (1, 4), (1, 5)]
-OLD = [(1, 9), (1, 9), (1, 2)]
+BEHIND = [[1] * 5, [1] * 4, [1] * 5]
+OLD = [[1] * 9, [1] * 9, [1, 1]]
 #: Kubernetes' API server, the actor after two members.
 SHORT_OUTAGE = el.actions.crash(3, restart_after_ms=20_000)
 OPENSHIFT: Options = {
@@ -155,7 +155,7 @@ CASES = {
     ),
     "ra#439": Case(
         "next leader: at most {max_failover_ms}",
-        {"": el.Raft(7, logs=[(1, 1), (1, 2), (1, 3), *[(1, 4)] * 4], pre_vote=True)},
+        {"": el.Raft(7, logs=[[1], [1, 1], [1, 1, 1], *[[1] * 4] * 4], pre_vote=True)},
         [at(150, el.actions.crash(node)) for node in (5, 6, 7)],
         runs=101,
         cluster={"initial_leader": 7},
@@ -356,7 +356,7 @@ CASES = {
             "if the disk is kept": {"actions": [at(1100, el.actions.restart(2))]},
         },
         [at(1000, el.actions.crash(2)), at(1200, el.actions.crash(1))],
-        cluster={"protocol": el.Raft(3, logs=[(1, 5), (1, 5), (1, 3)])},
+        cluster={"protocol": el.Raft(3, logs=[[1] * 5, [1] * 5, [1, 1, 1]])},
     ),
     # Handing over
     "redpanda#2606": Case(

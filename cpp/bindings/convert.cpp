@@ -42,6 +42,9 @@ namespace {
 // may contain itself.
 constexpr int max_depth = 100;
 
+// The longest `range` that is converted to a list.
+constexpr std::size_t longest_range = 1'000'000;
+
 // Converts a Python string to UTF-8. Throws `InvalidArgument` if the string cannot be encoded. That
 // can happen with a file name, because Python represents undecodable bytes in file names as lone
 // surrogates.
@@ -89,6 +92,7 @@ Value convert(py::handle object, const std::string& name, int depth) {
         return dict;
     }
     if (py::isinstance<py::list>(object) || py::isinstance<py::tuple>(object) ||
+        (PyRange_Check(object.ptr()) && py::len(object) <= longest_range) ||
         py::isinstance<py::anyset>(object)) {
         const py::object items = py::isinstance<py::anyset>(object)
                                      ? py::module_::import("builtins").attr("sorted")(object)
@@ -101,6 +105,10 @@ Value convert(py::handle object, const std::string& name, int depth) {
     }
     if (py::hasattr(object, "tolist")) {  // NumPy scalars and arrays
         return convert(object.attr("tolist")(), name, depth + 1);
+    }
+    if (py::hasattr(object, "total_seconds")) {
+        invalid(name, py::repr(object),
+                "must be a number of milliseconds; use total_seconds() * 1000");
     }
     invalid(name, py::repr(object), "must be None, a bool, a number, text, a list or a dict");
 }

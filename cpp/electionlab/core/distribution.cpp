@@ -22,14 +22,14 @@ Duration rounded(double ns) {
     return {static_cast<std::int64_t>(clamped + 0.5)};
 }
 
-double as_number(const Value& value, std::string_view name) {
+double as_number(const Value& value, std::string_view name, const char* of = "") {
     if (const auto* d = value.get_if<double>()) {
         return *d;
     }
     if (const auto* i = value.get_if<std::int64_t>()) {
         return static_cast<double>(*i);
     }
-    invalid(std::string(name), show(value), "must be a number");
+    invalid(std::string(name), show(value), std::string("must be a number") + of);
 }
 
 double positive_shape(Reader& in, std::string_view key) {
@@ -56,7 +56,7 @@ struct Distribution::Table {
 };
 
 Duration duration_from_ms(const Value& value, std::string_view name) {
-    const double ms = as_number(value, name);
+    const double ms = as_number(value, name, " of milliseconds");
     if (!(ms >= 0 && ms <= longest_duration.to_ms())) {
         invalid(std::string(name), show(value),
                 "must be a number of milliseconds from 0 to 1e9, and finite");
@@ -67,6 +67,7 @@ Duration duration_from_ms(const Value& value, std::string_view name) {
 DurationRange range_from_ms(const Value& value, std::string_view name) {
     const auto* list = value.get_if<Value::List>();
     if (list == nullptr) {
+        (void)as_number(value, name, " of milliseconds, or a pair (min, max) such as (150, 300)");
         const Duration both = duration_from_ms(value, name);
         return {both, both};
     }

@@ -10,9 +10,11 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
+#include "electionlab/core/names.h"
 #include "electionlab/core/value.h"
 
 namespace electionlab {
@@ -32,23 +34,24 @@ class Mutations {
     EL_SMALL static Mutations from_value(const Value& value, std::string_view name) {
         const auto* list = value.get_if<Value::List>();
         if (list == nullptr) {
-            invalid(std::string(name), show(value), "must be a set of names");
+            invalid(std::string(name), show(value), "must be a set or a list of names");
         }
         Mutations mutations;
         for (const Value& item : *list) {
             const auto* text = item.get_if<std::string>();
-            std::string known;
+            std::vector<std::string> known;
             bool found = false;
             for (unsigned v = 0; !enum_name(static_cast<Mutation>(v)).empty(); ++v) {
                 const std::string_view each = enum_name(static_cast<Mutation>(v));
-                known += (v == 0 ? "'" : ", '") + std::string(each) + "'";
+                known.emplace_back(each);
                 if (text != nullptr && *text == each) {
                     mutations.bits_ |= std::uint64_t{1} << v;
                     found = true;
                 }
             }
             if (!found) {
-                invalid(std::string(name), show(item), "must be among " + known);
+                invalid(std::string(name), show(item),
+                        must_be_one_of(text != nullptr ? *text : "", known));
             }
         }
         return mutations;

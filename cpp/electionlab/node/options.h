@@ -123,35 +123,44 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
         option = whole != nullptr ? static_cast<T>(*whole) : static_cast<T>(*real);
     } else if constexpr (std::integral<T>) {
         const auto* i = value.get_if<std::int64_t>();
-        if (i == nullptr || *i < 0 || *i > (std::int64_t{1} << 52)) {
+        if (i == nullptr || *i < 0) {
             invalid(std::string(name), show(value), "must be a whole number of at least 0");
         }
-        if (!std::in_range<T>(*i)) {
-            invalid(std::string(name), show(value),
-                    "must be at most " + std::to_string(std::numeric_limits<T>::max()));
+        // Options are saved as JSON, whose readers may keep only 53 bits of a number.
+        constexpr auto most =
+            std::min<std::uint64_t>(std::numeric_limits<T>::max(), std::uint64_t{1} << 52);
+        if (std::cmp_greater(*i, most)) {
+            invalid(std::string(name), show(value), "must be at most " + std::to_string(most));
         }
         option = static_cast<T>(*i);
     } else if constexpr (HasFields<T>) {
-        // A struct can be given as a list, such as (1, 2), or as a dictionary, such as {"term": 1,
-        // "index": 2}.
+        // A struct can be given as a list, such as (1, 2), or as a dictionary, such as {"one": 1,
+        // "other": 2}.
         const auto* list = value.get_if<Value::List>();
+        std::string fields;
+        bool fits = (list != nullptr ? list->size() : value.keys().size()) == T::field_total;
+        T::for_each_field(option, [&](std::string_view field, auto&) {
+            fields.append(fields.empty() ? "" : ", ").append(field);
+            fits = fits && (list != nullptr || value.find(field) != nullptr);
+        });
+        if (!fits) {
+            invalid(std::string(name), show(value),
+                    "each entry must have exactly " + std::to_string(T::field_total) +
+                        " values: " + fields);
+        }
         std::size_t at = 0;
         T::for_each_field(option, [&](std::string_view field, auto& target) {
-            const Value* item = list == nullptr     ? value.find(field)
-                                : at < list->size() ? &(*list)[at]
-                                                    : nullptr;
-            ++at;
-            if (item == nullptr) {
-                invalid(std::string(name), show(value),
-                        "each entry needs " + std::to_string(T::field_total) + " values, but '" +
-                            std::string(field) + "' is missing");
-            }
-            read_option(target, *item, name);
+            read_option(target, list != nullptr ? (*list)[at++] : value[field], name);
         });
     } else {
         const auto* list = value.get_if<Value::List>();
         if (list == nullptr) {
             invalid(std::string(name), show(value), "must be a list");
+        }
+        if constexpr (requires { typename T::value_type::value_type; }) {
+            if (!list->empty() && list->front().template get_if<Value::List>() == nullptr) {
+                invalid(std::string(name), show(value), "must be a list of lists");
+            }
         }
         option.clear();
         for (const Value& item : *list) {

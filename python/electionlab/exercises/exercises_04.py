@@ -9,7 +9,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, right, wrong
 from electionlab.protocols.catalog import PROTOCOLS
 
-_LOGS = [(3, 4), (3, 5), (2, 9), (3, 5), (1, 12)]
+_LOGS = [[3] * 4, [3] * 5, [2] * 9, [3] * 5, [1] * 12]
 
 
 def _can_win(candidate: int) -> bool:

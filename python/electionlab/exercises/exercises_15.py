@@ -55,9 +55,11 @@ def _twice_round_the_ring() -> bool:
 def _elects(candidate: tuple[int, int], voter: tuple[int, int]) -> bool:
     """Whether a Raft candidate wins an election among three nodes, given the nodes' logs.
 
-    The candidate has the log ``candidate``, and both other nodes have the log ``voter``.
+    The candidate has the log ``candidate``, and both other nodes have the log ``voter``. Each is
+    given as (last term, length).
     """
-    cluster = Cluster(PROTOCOLS["raft"](nodes=3, logs=[candidate, voter, voter]), seed=1)
+    logs = [[term] * length for term, length in (candidate, voter, voter)]
+    cluster = Cluster(PROTOCOLS["raft"](nodes=3, logs=logs, allow_impossible=True), seed=1)
     cluster.run(until=1)
     cluster.fire(1, "election")
     cluster.run(until=40)

@@ -80,8 +80,8 @@ COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_m
 
 # --- votes and quorums ----------------------------------------------------------------------------
 
-_BEHIND: dict[str, Any] = {"logs": [(1, 1), (1, 2), (1, 2)], "terms": [1, 1, 1]}
-_LONG_AND_OLD: dict[str, Any] = {"logs": [(1, 3), (2, 2), (2, 2)], "terms": [1, 2, 2]}
+_BEHIND: dict[str, Any] = {"logs": [[1], [1, 1], [1, 1]], "terms": [1, 1, 1]}
+_LONG_AND_OLD: dict[str, Any] = {"logs": [[1, 1, 1], [2, 2], [2, 2]], "terms": [1, 2, 2]}
 
 _vote = functools.partial(
     exhibit, repaired=Raft(3), breaks="one_leader_per_epoch", bounds=_ONE_TERM
@@ -444,22 +444,23 @@ _ALL_AT_ONCE: dict[str, Any] = {"election_timeout_ms": 40, "heartbeat_interval_m
 _BEHIND_IN_TERM: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
-    "logs": [(1, 3), (1, 2), (1, 1)],
+    "logs": [[1, 1, 1], [1, 1], [1]],
     "terms": [3, 3, 1],
 }
 _CRASH = Budget(crashes=1, restarts=0)
 _AHEAD_OF_LONGER: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
-    "logs": [(1, 5), (1, 4), (2, 3)],
+    "logs": [[1] * 5, [1] * 4, [2, 2, 2]],
     "terms": [2, 2, 2],
+    "allow_impossible": True,
 }
 _SOON_REPLACED: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
     "check_quorum": True,
     "quorum_timeout_ms": 10,
-    "logs": [(1, 3), (1, 2), (1, 1)],
+    "logs": [[1, 1, 1], [1, 1], [1]],
 }
 
 _leaderless = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME)

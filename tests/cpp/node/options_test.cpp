@@ -20,12 +20,12 @@ TEST_CASE("options: printed options have names and units, and parse back unchang
     RaftOptions options;
     options.election_timeout = {us(150'500), ms(301)};
     options.timeout_policy = TimeoutPolicy::quantised;
-    options.logs = {{1, 2}, {3, 4}};
+    options.logs = {{1, 2}, {1}};
     const Value written = options_to_value(options);
     CHECK(written.to_json() ==
           R"({"election_timeout_ms": [150.5, 301.0], "heartbeat_interval_ms": 50.0, )"
           R"("timeout_policy": "quantised", "tick_ms": 1.0, "retry_interval_ms": 0.0, )"
-          R"("logs": [{"term": 1, "index": 2}, {"term": 3, "index": 4}], "terms": [], )"
+          R"("logs": [[1, 2], [1]], "terms": [], "allow_impossible": false, )"
           R"("pre_vote": false, )"
           R"("check_quorum": false, "quorum_timeout_ms": 0.0, "leader_stickiness": false, )"
           R"("stickiness_by_ticks": false, )"
@@ -39,12 +39,19 @@ TEST_CASE("options: printed options have names and units, and parse back unchang
           options_to_value(BullyOptions{}));
 }
 
-TEST_CASE("options: a log can be given as a pair or as a dictionary", "[node][options]") {
-    const auto read = options_from_value<RaftOptions>(
-        Dict{{"logs", List{List{2, 9}, Dict{{"term", 1}, {"index", 5}}}}});
-    REQUIRE(read.logs.size() == 2);
-    CHECK(read.logs[0] == LogEnd{2, 9});
-    CHECK(read.logs[1] == LogEnd{1, 5});
+TEST_CASE("options: a record can be given as a list or as a dictionary, with exactly its fields",
+          "[node][options]") {
+    const auto read = [](const Value& value) {
+        LogEnd end;
+        detail::read_option(end, value, "end");
+        return end;
+    };
+    CHECK(read(List{2, 9}) == LogEnd{2, 9});
+    CHECK(read(Dict{{"term", 1}, {"index", 5}}) == LogEnd{1, 5});
+    for (const Value& wrong : List{List{1, 2, 3}, List(1, 1), Dict{{"term", 1}, {"size", 5}},
+                                   Dict{{"term", 1}, {"index", 5}, {"size", 5}}, 1}) {
+        CHECK_THROWS_WITH(read(wrong), contains("term, index"));
+    }
 }
 
 TEST_CASE("options: a number may be an integer or a float, but must be finite", "[node][options]") {

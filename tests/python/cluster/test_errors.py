@@ -63,11 +63,11 @@ def test_a_bad_number_of_nodes_is_refused(protocol: Any, nodes: Any) -> None:
         ({"timeout_policy": "sometimes"}, "timeout_policy='sometimes': must be one of 'redrawn'"),
         ({"timeout_policy": 3}, "timeout_policy=3"),
         ({"timeout_policy": "\ud800"}, "timeout_policy='.*ud800': must be text that .* UTF-8"),
-        ({"logs": [(1, 2)]}, "logs=.*one entry for each of the 5 nodes"),
+        ({"logs": [[1, 2]]}, "logs=.*one log for each of the 5 nodes"),
         ({"terms": [1, 2]}, r"terms=\[1, 2\]: must be empty or have one for each of the 5"),
         ({"terms": [1, 1, 1, 1, -1]}, "terms=-1: must be a whole number of at least 0"),
         ({"logs": A_LIST}, "logs=...: must not be nested deeper than 100"),
-        ({"logs": [(1,)] * 5}, "logs=.*'index' is missing"),
+        ({"logs": [1] * 5}, "logs=.*list of lists"),
         (
             {"heartbeat_ms": 3},
             "heartbeat_ms=3: did you mean heartbeat_interval_ms. Valid names are: "

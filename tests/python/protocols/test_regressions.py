@@ -107,7 +107,7 @@ def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:
     cluster.run(until=1)
     assert [(node.leader, node.epoch) for node in cluster.nodes.values()] == [(3, 6)] * 5
     assert not cluster.violations
-    cluster = el.Cluster(el.Raft(3, logs=[(2, 3), (7, 9), (2, 2)]), initial_leader=2)
+    cluster = el.Cluster(el.Raft(3, logs=[[2, 2, 2], [2, 2, 2, 7], [2, 2]]), initial_leader=2)
     cluster.run(until=1)
     assert {node.epoch for node in cluster.nodes.values()} == {8}
 
@@ -118,7 +118,7 @@ def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:
         {"non_voters": [1]},
         {"witnesses": [1]},
         {"priorities": [0, 1, 1]},
-        {"logs": [(1, 9), (2, 1), (2, 1)]},
+        {"logs": [[1] * 9, [2], [2]]},
     ],
     ids=repr,
 )
@@ -129,14 +129,16 @@ def test_initial_leader_must_be_electable(options: dict[str, Any]) -> None:
 
 
 def test_an_initial_term_is_never_lower_than_the_last_log_term() -> None:
-    cluster = el.Cluster(el.Raft(3, logs=[(2, 3), (1, 9), (2, 2)]), seed=2)
+    cluster = el.Cluster(el.Raft(3, logs=[[2, 2, 2], [1] * 9, [2, 2]]), seed=2)
     assert cluster.run_until_leader()
     assert cluster.node(cluster.leader or 0).epoch >= 3
-    for logs in ([(3, 0), (1, 1), (1, 1)], [(0, 3), (1, 1), (1, 1)]):
-        with pytest.raises(ValueError, match=r"logs=.*\(0, 0\) for an empty log"):
+    for logs in ([[3, 1], [1], [1]], [[0, 3], [1], [1]]):
+        with pytest.raises(ValueError, match=r"logs=.*above 0 and must not decrease"):
             el.Raft(3, logs=logs)
-    with pytest.raises(ValueError, match=r"terms=.* at least the last term .* 2 at node 1"):
-        el.Raft(3, logs=[(2, 3), (1, 9), (2, 2)], terms=[1, 1, 2])
+    with pytest.raises(
+        ValueError, match=r"terms=.* at least the last term .*\[2, 2, 2\] has the term 1"
+    ):
+        el.Raft(3, logs=[[2, 2, 2], [1] * 9, [2, 2]], terms=[1, 1, 2])
 
 
 # --- other protocols ------------------------------------------------------------------------------

@@ -138,7 +138,7 @@ def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
     found = point.definition
     assert (found["protocol"], found["nodes"]) == ("raft", 5)
     assert found["options"]["election_timeout_ms"] == [100, 200]
-    logs = [(end["term"], end["index"]) for end in found["options"]["logs"]]
+    logs = [tuple(log) for log in found["options"]["logs"]]
     assert logs == list(fig16.LOGS)
     assert found["experiment"]["moments"][0]["at_ms"] == [0, 50]
     assert found["experiment"]["until"] == "agreed"

@@ -122,6 +122,20 @@ void ZabOptions::validate(NodeId nodes) const {
                     "a zxid of epoch 0 must have the counter 0, because nobody led before epoch 1");
         }
     }
+    // A leader proposes transactions only after a majority has entered its epoch.
+    Epoch newest = 0;
+    for (const ZabHistory& h : histories) {
+        newest = std::max(newest, h.zxid_counter > 0 ? h.zxid_epoch : 0);
+    }
+    const auto entered = std::ranges::count_if(
+        histories, [&](const ZabHistory& h) { return h.current_epoch >= newest; });
+    if (!allow_impossible && newest > 0 && !has_quorum(static_cast<std::size_t>(entered), nodes)) {
+        invalid("histories", show(detail::option_value(histories)),
+                "no run of Zab produces them: there is a transaction of epoch " +
+                    std::to_string(newest) +
+                    ", but no majority has reached that epoch; pass allow_impossible=True to use "
+                    "them anyway");
+    }
 }
 
 TimerSpec ZabOptions::notification_interval(std::int64_t repeated) const {

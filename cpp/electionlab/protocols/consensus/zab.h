@@ -106,7 +106,10 @@ struct ZabOptions {
     Duration connect_retry = ms(40);
     std::int64_t connect_tries = 5;
     std::vector<ZabHistory> histories;
+    bool allow_impossible = false;
     Mutations<ZabMutation> mutations;
+
+    static constexpr std::array cluster_wide{"allow_impossible"};
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -134,6 +137,9 @@ struct ZabOptions {
         option("histories", self.histories,
                "Each node's initial disk as (current epoch, epoch of its last zxid, counter of its "
                "last zxid), starting with node 1. If empty, all nodes are new.");
+        option("allow_impossible", self.allow_impossible,
+               "Also accept histories that no run of Zab can produce. Zab's guarantees do not hold "
+               "for them.");
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }

@@ -1,12 +1,91 @@
 #include "electionlab/protocols/raft/election.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 
 #include "electionlab/node/protocol_of.h"
 #include "electionlab/protocols/raft/election_rules.h"
 
 namespace electionlab {
+namespace {
+
+EL_SMALL void check_logs_and_terms(const RaftOptions& options, NodeId nodes) {
+    const auto& logs = options.logs;
+    const auto& terms = options.terms;
+    const std::string each = " for each of the " + std::to_string(nodes) + " nodes";
+    if (!logs.empty() && logs.size() != nodes) {
+        invalid("logs", show(to_value(logs)), "must be empty or have one log" + each);
+    }
+    if (!terms.empty() && terms.size() != nodes) {
+        invalid("terms", show(to_value(terms)), "must be empty or have one" + each);
+    }
+    for (std::size_t i = 0; i < logs.size(); ++i) {
+        const std::vector<Term>& log = logs[i];
+        if (!std::ranges::is_sorted(log) || (!log.empty() && log.front() <= 0)) {
+            invalid("logs", show(to_value(log)),
+                    "a log lists the term of each entry, such as [1, 1, 2], so the terms must be "
+                    "above 0 and must not decrease");
+        }
+        if (!terms.empty() && !log.empty() && terms[i] < log.back()) {
+            invalid("terms", show(to_value(terms)),
+                    "must be at least the last term of each node's log, but the node with the "
+                    "log " +
+                        show(to_value(log)) + " has the term " + std::to_string(terms[i]));
+        }
+    }
+}
+
+// Rejects logs that contradict Log Matching (section 5.3) or the election restriction (5.4.1).
+EL_SMALL void refuse_impossible_logs(const RaftOptions& options, NodeId nodes) {
+    const auto refuse = [&](const std::string& because) {
+        invalid("logs", show(to_value(options.logs)),
+                "no run of Raft produces them: " + because +
+                    "; pass allow_impossible=True to use them anyway");
+    };
+    // For each term, the end of its leader's log at the time of the election.
+    std::map<Term, LogEnd> elected_with;
+    for (const std::vector<Term>& log : options.logs) {
+        LogEnd end;
+        for (const Term term : log) {
+            if (term != end.term && elected_with.try_emplace(term, end).first->second != end) {
+                refuse("term " + std::to_string(term) +
+                       " has one leader, so all logs must be equal up to its first entry");
+            }
+            end = {term, end.index + 1};
+        }
+    }
+    if (elected_with.empty()) {
+        return;
+    }
+    // Only the highest term is checked, because a later leader may have rewritten the logs of those
+    // who voted in an earlier term. For the same reason, any node in a later term may have voted.
+    const auto [term, winner] = *elected_with.rbegin();
+    NodeSet<10240> voters;
+    for (NodeId node = 1; node <= nodes; ++node) {
+        const Term own = options.terms.empty() ? term : options.terms[node - 1];
+        const LogEnd end = options.initial_log_end(node);
+        const bool accepts = end.term == term || at_least_as_up_to_date(winner, end);
+        if (options.extensions.may_vote(node) && (own > term || (own == term && accepts))) {
+            voters.insert(node);
+        }
+    }
+    if (!options.extensions.is_quorum(voters, nodes)) {
+        refuse("no quorum can have elected the leader of term " + std::to_string(term) +
+               ", because too many nodes have a lower term (see the option terms) or a newer log "
+               "than that leader had");
+    }
+}
+
+}  // namespace
+
+void RaftOptions::prepare(NodeId) {
+    extensions.prepare();
+    highest_log_term = 0;
+    for (NodeId node = 1; node <= logs.size(); ++node) {
+        highest_log_term = std::max(highest_log_term, initial_log_end(node).term);
+    }
+}
 
 void RaftOptions::validate(NodeId nodes) const {
     if (election_timeout.min.ns <= 0) {
@@ -27,33 +106,16 @@ void RaftOptions::validate(NodeId nodes) const {
             "tick_ms", show(tick.to_ms()),
             "must be at most the minimum of election_timeout_ms and at least a millionth of it");
     }
-    if (!logs.empty() && logs.size() != nodes) {
-        invalid(
-            "logs", show(detail::option_value(logs)),
-            "must be empty or have one entry for each of the " + std::to_string(nodes) + " nodes");
-    }
-    const auto impossible = [](const LogEnd& log) { return (log.term == 0) != (log.index == 0); };
-    if (std::ranges::any_of(logs, impossible)) {
-        invalid("logs", show(detail::option_value(logs)),
-                "each log's last term and last index must be above 0, or (0, 0) for an empty log");
-    }
-    if (!terms.empty() && terms.size() != nodes) {
-        invalid("terms", show(to_value(terms)),
-                "must be empty or have one for each of the " + std::to_string(nodes) + " nodes");
-    }
-    for (std::size_t i = 0; i < std::min(terms.size(), logs.size()); ++i) {
-        if (terms[i] < logs[i].term) {
-            invalid("terms", show(to_value(terms)),
-                    "must be at least the last term of each node's log, which is " +
-                        std::to_string(logs[i].term) + " at node " + std::to_string(i + 1));
-        }
-    }
+    check_logs_and_terms(*this, nodes);
     if (const Duration limit = extensions.backoff_limit, max = election_timeout.max;
         limit.ns != 0 && (limit < max || limit.ns / 1024 > max.ns)) {
         invalid("backoff_limit_ms", show(limit.to_ms()),
                 "must be 0, or 1 to 1024 times the maximum of election_timeout_ms");
     }
     extensions.validate(nodes, election_timeout.min);
+    if (!allow_impossible) {
+        refuse_impossible_logs(*this, nodes);
+    }
     const bool quantised = timeout_policy == TimeoutPolicy::quantised ||
                            timeout_policy == TimeoutPolicy::quantised_per_term;
     if (extensions.stickiness_by_ticks && (!quantised || election_timeout.min < tick * 2)) {
@@ -91,9 +153,7 @@ About Raft<MaxNodes>::about() {
 template <std::size_t MaxNodes>
 auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
     Disk disk;
-    if (node <= options.logs.size()) {
-        disk.last_log = options.logs[node - 1];
-    }
+    disk.last_log = options.initial_log_end(node);
     disk.current_term = options.initial_term(node);
     return disk;
 }
@@ -114,8 +174,8 @@ static void check_initial_leader(const RaftOptions& options, NodeId leader) {
     const auto members = static_cast<NodeId>(options.logs.size());
     for (NodeId node = 1; node <= members; ++node) {
         if (options.extensions.may_vote(node) &&
-            Raft<MaxNodes>::Election::accepts_log(options, options.logs[leader - 1],
-                                                  options.logs[node - 1])) {
+            Raft<MaxNodes>::Election::accepts_log(options, options.initial_log_end(leader),
+                                                  options.initial_log_end(node))) {
             voters.insert(node);
         }
     }
@@ -129,9 +189,8 @@ static void check_initial_leader(const RaftOptions& options, NodeId leader) {
 template <std::size_t MaxNodes>
 auto Raft<MaxNodes>::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
     Disk disk = initial_disk(options, node);
-    const std::size_t given = std::max(options.terms.size(), options.logs.size());
-    for (NodeId other = 1; other <= given; ++other) {
-        disk.current_term = std::max(disk.current_term, options.initial_term(other));
+    for (const Term term : options.terms) {
+        disk.current_term = std::max(disk.current_term, term);
     }
     ++disk.current_term;
     disk.voted_for = leader;
@@ -174,8 +233,8 @@ std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<cons
 
 template <std::size_t MaxNodes>
 bool Raft<MaxNodes>::has_caught_up(const State& s, const Context& ctx, NodeId follower) {
-    const std::vector<LogEnd>& logs = ctx.options.logs;
-    return logs.empty() || at_least_as_up_to_date(logs[follower - 1], s.disk.last_log);
+    return ctx.options.logs.empty() ||
+           at_least_as_up_to_date(ctx.options.initial_log_end(follower), s.disk.last_log);
 }
 
 template <std::size_t MaxNodes>

@@ -58,11 +58,15 @@ struct RaftOptions {
     TimeoutPolicy timeout_policy = TimeoutPolicy::redrawn;
     Duration tick = ms(1);
     Duration retry_interval{};
-    std::vector<LogEnd> logs;
+    std::vector<std::vector<Term>> logs;
     std::vector<Term> terms;
+    bool allow_impossible = false;
     RaftExtensionOptions extensions;
     Mutations<RaftMutation> mutations;
+    /// The highest term in any of the `logs`, which `prepare` computes.
+    Term highest_log_term = 0;
 
+    static constexpr std::array cluster_wide{"allow_impossible"};
     static constexpr std::array live{"pre_vote", "priority_takeover"};
 
     template <class Self, class Visit>
@@ -82,28 +86,35 @@ struct RaftOptions {
                "How often a candidate resends its request to nodes that have not answered. With 0, "
                "it never does.");
         option("logs", self.logs,
-               "The end of each node's log as (last term, last index), starting with node 1. (0, "
-               "0) is an empty log. By default, all logs are empty.");
+               "Each node's initial log as the terms of its entries, such as [1, 1, 2], starting "
+               "with node 1. By default, all logs are empty.");
         option("terms", self.terms,
                "Each node's initial term, starting with node 1. It must be at least the last term "
-               "in the node's log, which is also the default.");
+               "in the node's log. The default is the highest term in any log.");
+        option("allow_impossible", self.allow_impossible,
+               "Also accept logs and terms that no run of Raft can produce. Raft's guarantees do "
+               "not hold for them.");
         RaftExtensionOptions::describe(self.extensions, option);
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
-    void prepare(NodeId) { extensions.prepare(); }
+    void prepare(NodeId);
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "election_timeout_ms", election_timeout);
     }
 
-    /// A node's term at the start of a run. By default, it is the last term in the node's log.
+    /// A node's term at the start of a run. By default, it is the highest term in any log.
     [[nodiscard]] Term initial_term(NodeId node) const {
-        if (node <= terms.size()) {
-            return terms[node - 1];
+        return node <= terms.size() ? terms[node - 1] : highest_log_term;
+    }
+    /// The end of a node's log at the start of a run.
+    [[nodiscard]] LogEnd initial_log_end(NodeId node) const {
+        if (node > logs.size() || logs[node - 1].empty()) {
+            return {};
         }
-        return node <= logs.size() ? logs[node - 1].term : 0;
+        return {logs[node - 1].back(), std::ssize(logs[node - 1])};
     }
     [[nodiscard]] bool has(RaftMutation mutation) const { return mutations.has(mutation); }
     [[nodiscard]] TimerSpec election_timer() const {

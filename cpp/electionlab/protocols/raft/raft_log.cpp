@@ -48,8 +48,8 @@ auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
     Disk disk;
     disk.current_term = options.initial_term(node);
     disk.configurations.push_back({0, options.initial_members});
-    if (node <= options.entry_terms.size()) {
-        for (const Term term : options.entry_terms[node - 1]) {
+    if (node <= options.logs.size()) {
+        for (const Term term : options.logs[node - 1]) {
             disk.log.push_back({.term = term, .value = disk.log.last_index() + 1});
         }
     }

@@ -4,30 +4,6 @@
 #include <string>
 
 namespace electionlab {
-namespace {
-
-// Rejects initial logs that no run of Raft could have produced.
-void check_entry_terms(const std::vector<std::vector<Term>>& logs, NodeId nodes) {
-    const auto need = [&](bool holds, const std::string& allowed) {
-        if (!holds) {
-            invalid("logs", show(to_value(logs)), allowed);
-        }
-    };
-    need(logs.empty() || logs.size() == nodes,
-         "must be empty or have one log for each of the " + std::to_string(nodes) + " nodes");
-    for (const auto& log : logs) {
-        need(std::is_sorted(log.begin(), log.end()) && (log.empty() || log.front() > 0),
-             "the terms in a log must be above 0 and must not decrease");
-        for (const auto& other : logs) {
-            for (std::size_t i = 1; i < std::min(log.size(), other.size()); ++i) {
-                need(log[i] != other[i] || log[i - 1] == other[i - 1],
-                     "two logs with the same term at an index must be equal up to that index");
-            }
-        }
-    }
-}
-
-}  // namespace
 
 void RaftLogOptions::validate(NodeId nodes) const {
     if (max_entries < 1) {
@@ -36,7 +12,6 @@ void RaftLogOptions::validate(NodeId nodes) const {
     if (version > 0 && !extensions.pre_vote) {
         invalid("version", std::to_string(version), "needs pre_vote=True");
     }
-    check_entry_terms(entry_terms, nodes);
     RaftExtensionOptions::check_nodes(voters, nodes, "voters");
     RaftExtensionOptions::check_nodes(learners, nodes, "non_voters");
     for (const NodeId node : voters) {
@@ -62,10 +37,6 @@ void RaftLogOptions::validate(NodeId nodes) const {
 }
 
 void RaftLogOptions::prepare(NodeId nodes) {
-    logs.clear();
-    for (const auto& log : entry_terms) {
-        logs.push_back({log.empty() ? 0 : log.back(), static_cast<std::int64_t>(log.size())});
-    }
     initial_members = {};
     extensions.non_voters.clear();
     for (NodeId node = 1; node <= nodes; ++node) {

@@ -24,7 +24,6 @@ constexpr std::string_view enum_name(AnyRaftMutation mutation) {
 }
 
 struct RaftLogOptions : RaftOptions {
-    std::vector<std::vector<Term>> entry_terms;
     std::vector<NodeId> voters;
     std::vector<NodeId> learners;
     std::int64_t max_entries = 64;
@@ -41,13 +40,10 @@ struct RaftLogOptions : RaftOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         RaftOptions::describe(self, [&](std::string_view name, auto& field, std::string_view doc) {
-            if (name != "logs" && name != "non_voters" && name != "mutations") {
+            if (name != "non_voters" && name != "mutations") {
                 option(name, field, doc);
             }
         });
-        option("logs", self.entry_terms,
-               "Each node's initial log as the terms of its entries, starting with node 1. Each "
-               "entry's value is its index. By default, all logs are empty.");
         option("voters", self.voters,
                "The initial voters. By default, these are all nodes except the non_voters. A node "
                "in neither list waits until it is added.");
@@ -71,7 +67,7 @@ struct RaftLogOptions : RaftOptions {
     }
     /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
-    /// Sets `logs`, `non_voters` and `mutations`, which are inherited from `RaftOptions`. Their
+    /// Sets `non_voters` and `mutations`, which are inherited from `RaftOptions`. Their
     /// values are computed from this struct's own options.
     void prepare(NodeId nodes);
 

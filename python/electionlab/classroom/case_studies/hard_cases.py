@@ -311,7 +311,7 @@ def _play_quorum_loss(seed: int, runs: int) -> Findings:
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
 def _play_constrained(seed: int, runs: int) -> Findings:
-    old_log = {"logs": [[1, 1], [1, 2], [1, 2], [1, 2], [1, 2]]}
+    old_log = {"logs": [[1], [1, 1], [1, 1], [1, 1], [1, 1]]}
     return _partial(
         seed, runs,
         {"old_log": old_log, "old_log_pre_vote_check_quorum": {**old_log, **_BOTH},

@@ -104,23 +104,20 @@ def _initial_record(header: dict[str, Any]) -> Record:
     if name not in ("raft", "raft_log"):
         raise ValueError(f"this is a trace of {name!r}; it must be one of 'raft' or 'raft_log'")
     given = header["protocol"].get("options", {})
-    used = ("logs", "terms", "voters", "non_voters", "quorum")
+    used = ("logs", "terms", "allow_impossible", "voters", "non_voters", "quorum")
     options = make_protocol(name, nodes, {key: given[key] for key in used if key in given}).options
     learners = set(map(str, options["non_voters"]))
     voters = [s for s in map(str, options.get("voters") or record.servers) if s not in learners]
     record.voters, record.fixed = (tuple(voters), ()), name == "raft"
     if "unsafe" not in options["quorum"]:
         record.quorum = options["quorum"]
+    highest = max((terms[-1] for terms in options["logs"] if terms), default=0)
     for place, server in enumerate(record.servers):
-        log, first = Log(), options["logs"][place] if options["logs"] else ()
-        if first and record.fixed:
-            term, index = (first["term"], first["index"]) if isinstance(first, dict) else first
-            log = log.extended(index, term)
-        else:
-            for term in first:
-                log = log.extended(log.last + 1, term)
-        term = options["terms"][place] if options["terms"] else log.term_at(log.last)
-        record.disks[server] = Disk(term or 0, NOBODY, log)
+        log = Log()
+        for term in options["logs"][place] if options["logs"] else ():
+            log = log.extended(log.last + 1, term)
+        term = options["terms"][place] if options["terms"] else highest
+        record.disks[server] = Disk(term, NOBODY, log)
     if leader := header.get("config", {}).get("initial_leader"):
         record.leader = str(whole_number("initial_leader", leader, 1, nodes))
         record.commit = int(not record.fixed and not options["logs"])

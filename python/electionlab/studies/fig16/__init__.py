@@ -51,10 +51,10 @@ CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP
 #: A trial is abandoned if the cluster has had no leader for this many ms. The limit is high because
 #: the slowest election in the Raft paper took 528 s (with the timeout range 150-150 ms).
 HORIZON_MS = 700_000.0
-#: The last entry in each of the five servers' logs, as (term, index). The leader, which will crash,
-#: and two followers have all entries. The other two followers lack one entry, so the up-to-date
-#: servers refuse to vote for them.
-LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
+#: The terms of the entries in each of the five servers' logs. The leader, which will crash, and two
+#: followers have all entries. The other two followers lack one entry, so the up-to-date servers
+#: refuse to vote for them.
+LOGS: tuple[tuple[int, ...], ...] = ((1, 1), (1, 1), (1, 1), (1,), (1,))
 
 
 @explained

@@ -100,7 +100,8 @@ TEST_CASE("zab: if all nodes are looking and connected, the best vote wins",
             const ZabVote own{node, {zxid_epoch, counter}, epoch};
             best = node == 1 || better(own, best) ? own : best;
         }
-        Story s("zab", n, Dict{{"histories", histories}}, Dict{{"seed", seed}}, false);
+        Story s("zab", n, Dict{{"histories", histories}, {"allow_impossible", true}},
+                Dict{{"seed", seed}}, false);
         CAPTURE(seed, n, best.leader);
         REQUIRE(s.until_agreement(2000));
         REQUIRE(s.leader() == best.leader);

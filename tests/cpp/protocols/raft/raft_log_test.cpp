@@ -70,7 +70,7 @@ std::string with_bug(bool on, const std::string& name, const std::string& more =
 // Node 1 of a cluster of three, outside any simulation, whose log has entries with these terms.
 Machine<L> node_with_log(const std::vector<Term>& terms) {
     RaftLogOptions options;
-    options.entry_terms = {terms, {}, {}};
+    options.logs = {terms, {}, {}};
     options.prepare(3);
     Machine<L> node(1, 3, options);
     node.start();

@@ -252,7 +252,7 @@ TEST_CASE("raft: nodes with short logs cannot win", "[raft][safety][5.4.1]") {
     // Nodes 4 and 5 lack the newest entry, so the leader must be one of the other three.
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("raft", 5,
-                Dict{{"logs", List{List{2, 9}, List{2, 9}, List{2, 9}, List{2, 8}, List{1, 50}}}},
+                Dict{{"logs", List{List(9, 2), List(9, 2), List(9, 2), List(8, 2), List(50, 1)}}},
                 Dict{{"seed", seed}}, false);
         CAPTURE(seed);
         REQUIRE(s.until_agreement(20'000));
@@ -329,8 +329,8 @@ TEST_CASE("raft: the error for an invalid option names that option", "[raft][err
                       contains("tick_ms"));
     CHECK_THROWS_WITH(check(Dict{{"logs", List{Value(List{1, 1})}}}),
                       contains("logs") && contains("3 nodes"));
-    CHECK_THROWS_WITH(check(Dict{{"logs", List{List{1}, List{1}, List{1}}}}),
-                      contains("logs") && contains("index"));
+    CHECK_THROWS_WITH(check(Dict{{"logs", List{1, 1, 1}}}),
+                      contains("logs") && contains("list of lists"));
     CHECK_THROWS_WITH(check(Dict{{"election_timeout", 150}}), contains("election_timeout"));
 }
 

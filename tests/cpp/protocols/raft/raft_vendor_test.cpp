@@ -77,8 +77,8 @@ TEST_CASE("raft: a node of higher priority takes over, but one of equal priority
 
 TEST_CASE("raft: a node of higher priority does not take over while its log is behind", "[raft]") {
     const Dict takeover{{"priorities", List{1, 1, 5}}, {"priority_takeover", true}};
-    const Story fixed =
-        with_leader("raft", merged(takeover, Dict{{"logs", groups({{1, 5}, {1, 5}, {1, 4}})}}));
+    const Story fixed = with_leader(
+        "raft", merged(takeover, Dict{{"logs", List{List(5, 1), List(5, 1), List(4, 1)}}}));
     CHECK(fixed.sent("TimeoutNow") == 0);
 
     const List log(30, 1);
