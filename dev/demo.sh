@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# The README's first command: installs electionlab into .venv, elects a leader with every protocol
-# and crashes it where another follows, and writes the pictures to out/. Arguments go to the demo:
-# dev/demo.sh --seed 7.
+# Installs electionlab into .venv, with everything that a fresh machine lacks, and runs the demo. The
+# demo writes its files to out/. Arguments go to the demo: dev/demo.sh --full.
 
+users_folder=$PWD users_path=$PATH
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"
 
 setup_build
 setup_package
-"$venv/bin/python" -m electionlab demo --out out/ "$@"
+# The demo ends with commands, which must work in the user's shell.
+cd "$users_folder"
+PATH=$users_path "$venv/bin/python" -m electionlab demo --out "$root/out" "$@"

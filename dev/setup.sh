@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# What the two README commands need, installed only where it is missing: Python with headers, a C++20
-# compiler, CMake and Ninja, and the checkout's own environment in .venv. Everything that pip can bring
-# comes from pip; only the rest comes from apt, with sudo if need be.
+# What dev/demo.sh and dev/test.sh need, installed only where it is missing: Python with headers,
+# a C++20 compiler, CMake and Ninja, and the checkout's own environment in .venv. Everything that pip
+# can bring comes from pip; only the rest comes from apt, with sudo if need be.
 #
 # demo.sh and test.sh source this file and call the functions. Run by hand, it installs electionlab
 # into .venv; with --edit, it does so for contributors: edits in Python count at once, and the tools

@@ -245,6 +245,25 @@ def test_a_minimal_installation_runs_the_first_readme_example(small: Path) -> No
     assert subprocess.check_output(command, text=True, env={"PYTHONPATH": str(small)}) == output
 
 
+def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
+    small: Path, tmp_path: Path
+) -> None:
+    def python(*arguments: str) -> subprocess.CompletedProcess[str]:
+        command, env = [sys.executable, "-S", *arguments], {"PYTHONPATH": str(small)}
+        return subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, env=env)
+
+    result = python("-m", "electionlab", "demo", "--trials", "3")
+    assert result.returncode == 0, result.stderr
+    assert (tmp_path / "out/election.html").exists()
+    assert python("out/first.py").returncode == 0
+    steps = re.findall(r"electionlab ((?:show|audit|conform) .*)", result.stdout)
+    # The example of `conform` is a run with a bug, so its exit code is 1.
+    for step, code in zip(steps, (0, 0, 1), strict=True):
+        done = python("-m", "electionlab", *step.split())
+        assert done.returncode == code, (step, done.stderr)
+        assert "Traceback" not in done.stderr, step
+
+
 def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
     command = ["run", "raft", "--until", "300ms", "--plot", "picture.png"]
     result = subprocess.run(

@@ -1,163 +1,172 @@
-"""The command `demo`, which shows elections, failovers and Figure 16 of the Raft paper."""
+"""The command `demo`, which shows three experiments on one screen. It needs no extra."""
 
 from __future__ import annotations
 
+import importlib.util
+import math
+import shlex
+import shutil
 import sys
-import textwrap
-from collections.abc import Iterable, Mapping
+import sysconfig
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
-from electionlab import actions, plot
-from electionlab._util.validation import whole_number
+from electionlab._core import __version__
 from electionlab.cluster.cluster import Cluster, NoLeader
-from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
-from electionlab.experiments import leader_crash
-from electionlab.model.network import Network
-from electionlab.museum import TEXTBOOK
-from electionlab.plot.layout import fit
-from electionlab.plot.saving import save
-from electionlab.plot.style import write_title
-from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
+from electionlab.protocols.catalog import PROTOCOLS, make_protocol
 from electionlab.studies import fig16
 from electionlab.studies.comparison.settings import comparable
-from electionlab.sweeps.run import sweep
 
-WIDTH = 100
-#: The number of simulated failovers per protocol in the demo's plot of downtime distributions.
-ECDF_TRIALS = 2_000
 #: The time limit for a cluster to agree on a leader.
 DEADLINE_MS = 60_000.0
-#: How long a leader may be silent before it is suspected.
+#: How long a leader may be silent before it is suspected, in the election with each protocol.
 TIMEOUT_MS = 1000.0
-#: The cluster size for each protocol whose election the demo prints event by event. Raft gets five
-#: nodes, so that it is easy to see how a majority forms. Bully and Ring get only three, because
-#: every node of these protocols starts an election, and the output must fit on a screen.
-CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
+#: The curves of the Raft paper's Figure 16 with no, little and much randomness.
+CURVES = ("150-150", "150-155", "150-300")
+#: The first notebook. It is part of a clone, but not of the installed package.
+TOUR = Path("notebooks/00_tour_in_ten_minutes.ipynb")
+
+SCRIPT = """\
+# The first election of `electionlab demo`. Change it and run it again: the demo keeps your changes.
+import electionlab as el
+
+cluster = el.Cluster(el.Raft(nodes=5), seed={seed})  # or el.Bully(nodes=5), el.Zab(nodes=5), ...
+print(cluster.run_until_leader(agreed=True))
+cluster.run_for(100)  # simulated milliseconds
+cluster.crash("leader")
+print(cluster.run_until_leader(agreed=True))
+"""
 
 
-def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) -> bool:
-    """Runs all parts of the demo, prints their output, and saves the plots.
+def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
+    """Prints the experiments and the next steps, and writes a page and a script to start from.
 
     Args:
-        out: The folder for the plots. It is created if it does not exist.
-        seed: The seed of the elections and failovers. Figure 16 and the examples use fixed seeds.
+        out: The folder for election.html and first.py. It is created if it does not exist. An
+            existing first.py is kept, because the user may have changed it.
+        seed: The seed of the elections. Figure 16 uses a fixed seed.
         trials: The number of trials per curve of Figure 16.
         threads: The number of threads for the trials, or 0 for one per core.
 
     Returns:
-        Whether everything went as expected. Every cluster must elect a leader, and must replace a
-        crashed leader if the protocol supports that. Every example must end as its textbook says,
-        and no invariant may be violated.
+        Whether every election ended as expected.
 
     Raises:
-        ValueError: An argument is out of range.
-        OSError: The folder cannot be created, or a plot cannot be written.
+        OSError: The folder cannot be created, or a file cannot be written.
     """
-    seed = whole_number("seed", seed, 0, 2**63 - 1)
-    trials = whole_number("trials", trials, 1, 100_000_000)
-    threads = whole_number("threads", threads, 0, 1024)
     out.mkdir(parents=True, exist_ok=True)
-    _print_heading("1. An election and a failover, event by event")
-    clusters = {name: elect_and_fail_over(name, seed=seed) for name in CLUSTERS}
-    passed = [not failed(outcome_of(cluster)) and cluster.agreed for cluster in clusters.values()]
-    _print_heading("2. An election with each protocol, and a failover if it supports one")
-    passed += elect_with_each(seed)
-    _print_heading("3. Textbook examples: three nodes, and the leader, node 3, fails")
-    passed += [print_example(example) for example in EXAMPLES]
-    _print_heading("4. Figure 16 of the Raft paper: how long is a cluster without a leader?")
-    result = run_fig16(trials, threads)
-    _print_heading("5. Pictures")
-    plots = list(draw(out, clusters, result, seed=seed, threads=threads))
-    width = max(len(str(path)) for path, _ in plots)
-    for path, description in plots:
-        print(f"  {path!s:<{width}}  {description}")
-    print()
-    print(
-        "Everything ended as it should." if all(passed) else "Something did NOT end as it should."
+    print(f"electionlab {__version__}: five servers, simulated time, seed {seed}")
+
+    cluster = Cluster(make_protocol("raft", 5), seed=seed)
+    _print_part("1. Raft elects a leader, loses it, and elects another", tell_failover(cluster))
+    cluster.trace.to_html(out / "election.html")
+    if not (out / "first.py").exists():
+        (out / "first.py").write_text(SCRIPT.format(seed=seed), encoding="utf-8")
+
+    _print_part(
+        "2. The network splits into {1, 2, 3} and {4, 5} while node 5 leads",
+        (f"{name.capitalize():<6} {tell_partition(name, seed)}" for name in ("bully", "raft")),
     )
-    return all(passed)
+    _print_part(
+        f"3. Why Raft's timeouts are random: median time without a leader after {trials:,} crashes",
+        tell_timeouts(trials, threads),
+    )
+
+    failures = [name for name in PROTOCOLS if not as_expected(*fail_over(name, seed=seed))]
+    if failures:
+        print(f"\nThese protocols did NOT elect a leader as expected: {', '.join(failures)}.")
+    else:
+        print(f"\nEach of the {len(PROTOCOLS)} protocols has just elected a leader, too.")
+    _print_part(
+        f"Open {_short(out / 'election.html')} in a browser, and click a node to crash it. Then:",
+        (f"{purpose:<15} {step}" for purpose, step in next_steps(out).items()),
+    )
+    return cluster.agreed and not cluster.violations and not failures
 
 
-def _print_heading(text: str) -> None:
-    print(f"\n{text}\n{'=' * len(text)}\n")
-    sys.stdout.flush()
-
-
-def _print_paragraph(text: str) -> None:
-    """Prints a paragraph, with a hanging indent if it starts with "=> "."""
-    inset = "   " if text.startswith(("=> ", "   ")) else ""
-    print(textwrap.fill(text, WIDTH, subsequent_indent=inset))
-
-
-def _print_indented(lines: Iterable[str]) -> None:
+def _print_part(heading: str, lines: Iterable[str]) -> None:
+    print(f"\n{heading}", flush=True)
     for line in lines:
-        print(f"  {line}")
+        print(f"   {line}", flush=True)
 
 
-# --- an election and a failover -------------------------------------------------------------------
-
-_RULES = {
-    "raft": "A node that hears from no leader for a random election timeout runs for election in "
-    "the next term. A candidate that gets a majority of the votes becomes leader.",
-    "bully": "A node that stops hearing from the leader contacts all higher nodes. If none "
-    "answers, it becomes leader and tells all lower nodes.",
-    "ring": "A node that stops hearing from the leader sends a list around the ring, and each "
-    "live node adds itself. When the list returns, its highest node becomes leader, and a second "
-    "round announces the result.",
-}
+# --- the experiments ------------------------------------------------------------------------------
 
 
-def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
-    """Prints how a new cluster elects a leader, and how it elects another after a crash."""
-    protocol = make_protocol(name, CLUSTERS[name])
-    _print_paragraph(f"{protocol.about['title']}: {protocol!r}, seed {seed}. {_RULES[name]}")
-    print()
-    cluster = Cluster(protocol, seed=seed)
-    first = cluster.run_until_leader(agreed=True)
-    elected_at = cluster.event_count
-    _print_indented(narrate(cluster.trace))
-    print()
-    if isinstance(first, NoLeader):
-        _print_indented(outcome_lines(cluster))
-        return cluster
-    term = f" term {first.epoch}" if first.epoch else ""
-    _print_paragraph(
-        f"=> Node {first.node} leads{term}. After {first.at_ms:.1f} ms, every node follows it."
-    )
-    print()
+def tell_failover(cluster: Cluster) -> Iterator[str]:
+    """Lets a new Raft cluster elect two leaders, crashes the first, and yields what happens."""
+    yield from _tell_election(cluster, "the start")
     cluster.run_for(100.0)
+    yield f"{cluster.now:4.0f} ms  we crash node {cluster.leader}"
     cluster.crash("leader")
-    second = cluster.run_until_leader(agreed=True)
-    _print_indented(narrate(cluster.trace, from_step=elected_at + 1))
-    print()
-    if second:
-        _print_paragraph(_failover(cluster))
-    _print_indented(outcome_lines(cluster) + measure_lines(cluster))
-    print()
-    return cluster
+    yield from _tell_election(cluster, "the crash")
 
 
-def _failover(cluster: Cluster) -> str:
-    last = next(f for f in reversed(cluster.metrics["failovers"]) if f["by_fault"])
-    stages = {
-        "detection_ms": "until a node ran for election",
-        "until_elected_ms": f"until node {last['successor']} became leader",
-        "until_agreed_ms": "until every live node followed the same leader",
-    }
-    took = [
-        f"{last[k]:.1f} ms {description}"
-        for k, description in stages.items()
-        if last[k] is not None
-    ]
-    when = f"=> Node {last['leader']} failed at {last['lost_ms']:.1f} ms"
-    return f"{when}. It then took {', '.join(took)}." if took else f"{when}."
+def _tell_election(cluster: Cluster, since: str) -> Iterator[str]:
+    began_ms, first_row = cluster.now, len(cluster.trace)
+    leader = cluster.run_until_leader(DEADLINE_MS)
+    trace = cluster.trace
+    for row in map(trace.row, range(first_row, len(trace))):
+        if row["kind"] == "timer" and row["role"] == "candidate":
+            yield (
+                f"{row['time_ns'] / 1e6:4.0f} ms  node {row['node']} hears from no leader, so it "
+                f"asks for votes in term {row['epoch']}"
+            )
+    if not isinstance(leader, NoLeader):
+        votes = len(cluster.node(leader.node)["votes"])
+        yield (
+            f"{cluster.now:4.0f} ms  node {leader.node} has {votes} of {cluster.protocol.nodes} "
+            f"votes, so it leads term {leader.epoch}"
+        )
+        leader = cluster.run_until_leader(DEADLINE_MS, agreed=True)
+    if isinstance(leader, NoLeader):
+        yield f"{cluster.now:4.0f} ms  the nodes have NOT agreed on a leader: {leader.reason}"
+    else:
+        yield (
+            f"{cluster.now:4.0f} ms  every live node follows node {leader.node}, "
+            f"{cluster.now - began_ms:.0f} ms after {since}"
+        )
 
 
-# --- each protocol --------------------------------------------------------------------------------
+def tell_partition(name: str, seed: int) -> str:
+    """Cuts the leader off with one follower, and says who leads on each side afterwards."""
+    cluster = Cluster(make_protocol(name, 5), initial_leader=5, seed=seed)
+    cluster.partition([1, 2, 3], [4, 5])
+    cluster.run_for(5000.0)
+    terms = {n: cluster.node(n).epoch for n in range(1, 6) if cluster.node(n).role == "leader"}
+    match sorted(terms):
+        case [new, 5] if terms[new] == terms[5]:
+            return f"nodes {new} and 5 both lead, and nothing says which of them is right"
+        case [new, 5] if new <= 3 and terms[new] > terms[5]:
+            return (
+                f"node {new} leads term {terms[new]}; node 5 still claims term {terms[5]}, "
+                "but it has no majority"
+            )
+        case leaders:
+            return f"these nodes lead: {', '.join(map(str, leaders)) or 'none'}"
+
+
+def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
+    """Runs three curves of Figure 16, and yields a table of their medians beside the paper's."""
+    result = fig16.run(trials, curves=CURVES, threads=threads, progress=False)
+    if result.interrupted:
+        raise KeyboardInterrupt
+    published = fig16.published()
+    yield f"{'timeout':<10} {'simulated':>12} {'Raft paper':>12}"
+    for curve, times in result.downtime_ms.items():
+        # An abandoned trial is NaN, and counts as the slowest.
+        median = float(np.median(np.where(np.isnan(times), math.inf, times)))
+        paper = published[curve].quantiles_ms[0.5]
+        yield f"{curve + ' ms':<10} {_duration(median):>12} {_duration(paper):>12}"
+    yield "The simulated delays of disks and links were fitted to the paper's Figure 16."
+
+
+def _duration(ms: float) -> str:
+    if math.isinf(ms):
+        return f"over {_duration(fig16.HORIZON_MS)}"
+    return f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1000:.0f} s"
 
 
 def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
@@ -185,224 +194,42 @@ def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
     return cluster, elections
 
 
-def elect_with_each(seed: int) -> list[bool]:
-    """Runs an election with every protocol, and prints one line of results for each.
-
-    Returns a list that says for each protocol whether its run ended as expected.
-    """
-    _print_paragraph(
-        f"Each cluster has five nodes and seed {seed}. Timeouts, if any, are about {TIMEOUT_MS:g} "
-        "ms. The left column shows the first leader that all nodes agree on, with the time and "
-        "the messages that it took. Then that leader crashes. The right column shows its "
-        "successor, counting from the crash. Message counts include heartbeats."
-    )
-    print()
-    passed = []
-    for name in PROTOCOLS:
-        cluster, elections = fail_over(name, seed=seed)
-        passed.append(elections[-1] != "nobody" and not cluster.violations)
-        if len(elections) == 1:
-            elections.append("elects once" if passed[-1] else "")
-        line = f"{name:<{max(map(len, PROTOCOLS))}}  {';  '.join(elections)}"
-        print(line if passed[-1] else f"{line}  NOT as expected")
-    print()
-    return passed
+def as_expected(cluster: Cluster, elections: list[str]) -> bool:
+    """Whether every election of `fail_over` found a leader, and no invariant was violated."""
+    return elections[-1] != "nobody" and not cluster.violations
 
 
-# --- the textbooks' examples ----------------------------------------------------------------------
+# --- the next steps -------------------------------------------------------------------------------
 
 
-class Example(NamedTuple):
-    """A textbook example of an election. The leader (node 3) fails, and one other node notices.
-
-    Attributes:
-        protocol: The protocol's name.
-        mistake: The number of the related misconception in `electionlab.museum.TEXTBOOK`.
-        options: Timeouts so long that only the timer that the example fires will expire.
-        timer: The node that notices the failure, and the name of its timer.
-        for_ms: How long the election is watched.
-        leader: The expected leader at the end.
-        sent: The expected number of sent messages of each kind.
-    """
-
-    protocol: str
-    mistake: int
-    options: Mapping[str, Any]
-    timer: tuple[int, str]
-    for_ms: float
-    leader: int
-    sent: Mapping[str, int]
-
-
-#: The textbook examples that the demo runs. The full output of each is stored in
-#: tests/scenarios/NAME/textbook.scenario.
-EXAMPLES: tuple[Example, ...] = (
-    Example(
-        "bully", 1, {"leader_timeout_ms": 10_000.0}, (2, "leader"), 100.0, 2,
-        {"Election": 1, "Ok": 0, "Coordinator": 1},
-    ),
-    Example(
-        "ring", 2, {"leader_timeout_ms": 10_000.0}, (1, "leader"), 150.0, 2,
-        {"Election": 3, "Coordinator": 3},
-    ),
-    Example(
-        "raft", 9, {"election_timeout_ms": (5_000.0, 9_000.0)}, (1, "election"), 35.0, 1,
-        {"VoteRequest": 2, "VoteReply": 1},
-    ),
-)  # fmt: skip
-
-
-def play(example: Example) -> Cluster:
-    """Runs the example to its end, with a delay of 10 ms for every message."""
-    cluster = Cluster(
-        make_protocol(example.protocol, 3, dict(example.options)),
-        network=Network(one_way_delay_ms=10.0),
-        initial_leader=3,
-        seed=1,
-    )
-    cluster.run(until=1.0)
-    cluster.crash(3)
-    cluster.fire(*example.timer)
-    cluster.run_for(example.for_ms)
-    return cluster
-
-
-def differences(example: Example, cluster: Cluster) -> list[str]:
-    """Lists the ways in which the run differs from the textbook."""
-    found = []
-    outcome = outcome_of(cluster)
-    if outcome["leader"] != example.leader or not outcome["agreed"]:
-        found.append(
-            f"leader {outcome['leader']}, agreed: {outcome['agreed']}; the textbook says "
-            f"node {example.leader}"
-        )
-    kinds = cluster.metrics["messages"]["by_kind"]
-    for kind, count in example.sent.items():
-        if kinds[kind]["sent"] != count:
-            found.append(f"{kinds[kind]['sent']} {kind} sent; the textbook says {count}")
-    return found + list(outcome["violations"])
-
-
-def print_example(example: Example) -> bool:
-    """Prints an example, and returns whether it ends as the textbook says."""
-    mistake = TEXTBOOK[example.mistake]
-    _print_paragraph(
-        f"{example.protocol.capitalize()}: node 3 fails, and node {example.timer[0]} finds out."
-    )
-    print()
-    cluster = play(example)
-    # Skip the first three steps of the trace, because they only start the three nodes.
-    _print_indented(narrate(cluster.trace, from_step=4))
-    print()
-    _print_paragraph(f"=> node {example.leader} leads. {mistake.right} ({mistake.source})")
-    _print_paragraph(f"   Lecture notes often claim: {mistake.claim}")
-    wrong = differences(example, cluster)
-    for text in wrong:
-        _print_paragraph(f"   NOT as in the textbook: {text}")
-    if not wrong:
-        counts = ", ".join(f"{count} {kind}" for kind, count in example.sent.items())
-        print(f"   Checked: node {example.leader} leads, both live nodes agree; {counts} sent.")
-    print()
-    return not wrong
-
-
-# --- Figure 16 ------------------------------------------------------------------------------------
-
-
-def run_fig16(trials: int, threads: int) -> fig16.Fig16:
-    """Runs the Raft paper's Figure 16 experiment, and prints it beside the published results."""
-    _print_paragraph(
-        "The leader of five servers crashes at a random moment between two heartbeats. Two of the "
-        f"four survivors have logs that are too short to win. Each curve has {trials:,} trials, "
-        "and a trial ends when all survivors follow a new leader. KS is the largest distance "
-        "between the simulated and published distributions at the published quantiles. Two "
-        "samples from the same distribution stay below the limit in 95% of cases."
-    )
-    print()
-    result = fig16.run(trials, threads=threads, progress=sys.stderr.isatty())
-    print(result)
-    print()
-    _print_paragraph(
-        "The model of the servers and links was fitted to these curves; docs/validation/fig16.md "
-        "explains each choice and its limits. Identical timeouts (150-150) cause repeated split "
-        "votes, but a few milliseconds of randomness break the tie."
-    )
-    return result
-
-
-# --- plots ----------------------------------------------------------------------------------------
-
-
-def downtimes(protocol: Protocol, *, seed: int, threads: int) -> npt.NDArray[np.float64]:
-    """Returns each trial's time in ms from the leader's crash until all nodes agree again.
-
-    The time is NaN if the nodes did not agree within 10 s.
-    """
-    found = sweep(
-        protocol,
-        experiment=leader_crash(leader=protocol.nodes, horizon_ms=10_000.0),
-        trials=ECDF_TRIALS,
-        seed=seed,
-        threads=threads,
-    )
-    return found.column("agreed_ms")
-
-
-def draw(
-    out: Path, clusters: Mapping[str, Cluster], result: fig16.Fig16, *, seed: int, threads: int
-) -> Iterable[tuple[Path, str]]:
-    """Saves the plots one by one, and yields the path and a description of each."""
-    for name, cluster in clusters.items():
-        longer = cluster.fork()
-        # Run a little longer, so that the plot shows the last messages arriving.
-        longer.run_for(60.0)
-        kinds = [kind for kind in longer.trace.message_kinds if kind != "HeartbeatReply"]
-        yield (
-            save(longer.trace.plot(kinds=kinds, zoom=True), out / f"space_time_{name}.png"),
-            f"{name}: the messages of both elections, and the crash between them",
-        )
-    yield (
-        save(_split_brain(seed).trace.plot_roles(), out / "roles.png"),
-        "bully: roles over time, with two leaders during a partition",
-    )
-    yield (
-        save(plot.plot_cluster(_collecting_votes(seed)), out / "ring.png"),
-        "raft during an election: roles, votes and messages in flight",
-    )
-    yield save(result.plot()[0], out / "fig16.png"), "Figure 16: simulated and published curves"
-    times = {
-        name: downtimes(make_protocol(name, 5), seed=seed, threads=threads) for name in CLUSTERS
+def next_steps(out: Path) -> dict[str, str]:
+    """Returns shell commands by their purpose. They work in the current folder and environment."""
+    python = _program("python") or shlex.quote(sys.executable)
+    lab = _program("electionlab") or f"{python} -m electionlab"
+    steps = {
+        "script it": f"{python} {_short(out / 'first.py')}",
+        "teach it": f"{lab} show stories --html {_short(out / 'stories.html')}",
+        "your cluster": f"{lab} audit --example",
+        "your own Raft": f"{lab} conform --example",
+        "every event": f"{lab} demo --full",
     }
-    ax = plot.plot_ecdf(times, quantity="time to agreement")
-    write_title(ax, None, f"after the leader crashes; 5 nodes, seed {seed}")
-    fit(ax.get_figure(root=True), None)
-    yield save(ax, out / "ecdf.png"), "time to agreement after a crash: three protocols, five nodes"
+    if not all(map(importlib.util.find_spec, ("matplotlib", "pandas"))):
+        steps["every event"] += "  # after: pip install 'electionlab[plot,sweep]'"
+    if TOUR.exists():
+        jupyter = _program("jupyter-lab")
+        steps["in a notebook"] = f"{jupyter} {TOUR}" if jupyter else "cat notebooks/README.md"
+    return steps
 
 
-def _split_brain(seed: int) -> Cluster:
-    cluster = Cluster(
-        make_protocol("bully", 5),
-        initial_leader=5,
-        actions=[
-            actions.at(100.0, actions.partition([1, 2], [3, 4, 5])),
-            actions.at(600.0, actions.heal()),
-        ],
-        seed=seed,
-    )
-    cluster.run(until=900.0)
-    return cluster
+def _program(name: str) -> str | None:
+    """Returns how to start a program of this Python environment, which may not be on the PATH."""
+    path = Path(sysconfig.get_path("scripts"), name)
+    if not path.exists():
+        return None
+    return name if shutil.which(name) == str(path) else _short(path)
 
 
-def _collecting_votes(seed: int) -> Cluster:
-    """Returns a five-node Raft cluster, stopped when a candidate has collected two votes."""
-    cluster = Cluster(make_protocol("raft", 5), initial_leader=1, seed=seed)
-    cluster.run(until=200.0)
-    cluster.crash("leader")
-
-    def counting(now: Cluster) -> bool:
-        return any(
-            node.role == "candidate" and len(node["votes"]) == 2 for node in now.nodes.values()
-        )
-
-    cluster.run(until=counting, max_events=10_000)
-    return cluster
+def _short(path: Path) -> str:
+    """Returns a path for the shell. It is relative if the file is below the current folder."""
+    here = Path.cwd()
+    return shlex.quote(str(path.relative_to(here) if path.is_relative_to(here) else path))

@@ -13,7 +13,7 @@ import typer
 
 from electionlab._core import run_scenario
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
-from electionlab._util.validation import no_such
+from electionlab._util.validation import no_such, whole_number
 from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
     AsJson,
@@ -72,21 +72,38 @@ FaultOptions = Annotated[
 
 
 def demo(
-    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for the plots.")] = Path("out"),
+    *,
+    full: Annotated[
+        bool,
+        typer.Option(
+            "--full",
+            help="Print every event, every protocol, the textbooks' examples and all of Figure 16, "
+            "and save plots. Needs the extras plot and sweep.",
+        ),
+    ] = False,
+    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for the files.")] = Path("out"),
     seed: Seed = 7,
     trials: Annotated[int, typer.Option(help="Trials per curve of Figure 16.")] = 1000,
     threads: Threads = 0,
 ) -> None:
-    """Take a tour of elections, failovers and textbook examples.
+    """See an election, a partition and the effect of random timeouts.
 
-    Also reproduces Figure 16 of the Raft paper and plots the results.
+    Writes election.html, a page on which you can crash a node, and first.py, a script to start
+    from. An existing first.py is kept.
 
     \b
-    Example:
-      electionlab demo --out out/
+    Examples:
+      electionlab demo
+      electionlab demo --full --out plots/
     """  # noqa: D301
-    os.environ.setdefault("MPLBACKEND", "Agg")
-    from electionlab.cli.demo import run_demo
+    seed = whole_number("seed", seed, 0, 2**63 - 1)
+    trials = whole_number("trials", trials, 1, 100_000_000)
+    threads = whole_number("threads", threads, 0, 1024)
+    if full:
+        os.environ.setdefault("MPLBACKEND", "Agg")
+        from electionlab.cli.full_demo import run_full_demo as run_demo
+    else:
+        from electionlab.cli.demo import run_demo
 
     raise typer.Exit(0 if run_demo(out, seed=seed, trials=trials, threads=threads) else 1)
 

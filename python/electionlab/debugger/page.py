@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Literal, cast, get_args
 
 from electionlab import _core
-from electionlab.plot.style import ROLES, TERMS, kind_styles
+from electionlab._util.palette import ROLES, TERMS, kind_styles
 from electionlab.traces.trace import Trace
 
 FOLDER = Path(__file__).parent / "web"
