@@ -321,6 +321,32 @@ void bind_cluster(py::module_& m) {
                 return c.is_cut(check_node(c, from, "sender"), check_node(c, to, "receiver"));
             },
             py::arg("sender"), py::arg("receiver"), "Whether messages in this direction are lost.")
+        .def(
+            "forms_quorum",
+            [](const Cluster& c, const py::list& nodes) {
+                std::vector<bool> given(c.actors() + 1);
+                for (const py::handle node : nodes) {
+                    given[check_node(c, node, "nodes")] = true;
+                }
+                return c.quorums().has_quorum(
+                    [&](NodeId node) -> bool { return node < given.size() && given[node]; },
+                    c.configuration());
+            },
+            py::arg("nodes"),
+            "Like electionlab.Cluster.has_quorum, but a protocol without quorums counts a majority "
+            "of its members, as the measures do.")
+        .def(
+            "is_voter",
+            [](const Cluster& c, const py::object& node) {
+                return c.quorums().is_voter(check_node(c, node), c.configuration());
+            },
+            py::arg("node"),
+            "False for a service, a non-voter, a learner and a node that is not in the current "
+            "membership. True for all other members.")
+        .def_property_readonly(
+            "quorum_kind", [](const Cluster& c) { return enum_name(c.quorums().kind()); },
+            "What a leader needs: 'majority' (of the voters), 'custom' (another rule, such as "
+            "weights), 'service' (only the protocol's services) or 'none'.")
         .def_property_readonly(
             "now", [](const Cluster& c) { return c.now().to_ms(); },
             "The simulated time in milliseconds since the start.")
@@ -406,6 +432,7 @@ void bind_cluster(py::module_& m) {
              "inspect the cluster or raise an exception to stop the replay.");
     add_fallback_overload(cluster, "step", "none");
     add_fallback_overload(cluster, "view", "a node");
+    add_fallback_overload(cluster, "is_voter", "a node");
     add_fallback_overload(cluster, "actor_kind", "a node");
     add_fallback_overload(cluster, "is_cut", "a sender and a receiver");
 }

@@ -115,10 +115,16 @@ Dict pending_of(const Cluster& cluster) {
 
 Value::Dict about(const Cluster& cluster) {
     const Description& protocol = cluster.description();
-    List kinds, commands;
+    const Quorums& quorums = cluster.quorums();
+    List kinds, voters, commands;
     for (NodeId node = 1; node <= cluster.actors(); ++node) {
         kinds.emplace_back(cluster.actor_kind(node));
+        if (quorums.is_voter(node, {})) {
+            voters.emplace_back(node);
+        }
     }
+    const bool counts_votes = protocol.about.majority && quorums.kind() == QuorumKind::majority;
+    const auto quorum = static_cast<std::int64_t>(counts_votes ? quorum_size(voters.size()) : 0);
     for (const KindInfo& command : protocol.commands) {
         List fields;
         for (const FieldInfo& field : command.fields) {
@@ -133,7 +139,9 @@ Value::Dict about(const Cluster& cluster) {
             {"kinds", std::move(kinds)},
             {"topology", cluster.topology().to_value(cluster.members())},
             {"seed", std::to_string(cluster.config().seed)},
-            {"quorum", protocol.about.majority ? cluster.members() / 2 + 1 : 0},
+            {"quorum", quorum},
+            {"quorum_kind", enum_name(quorums.kind())},
+            {"voters", std::move(voters)},
             {"timers", List(protocol.timers.begin(), protocol.timers.end())},
             {"commands", std::move(commands)},
             {"chunk", chunk_rows}};

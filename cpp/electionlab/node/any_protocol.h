@@ -23,6 +23,7 @@
 #include "electionlab/node/protocol.h"
 #include "electionlab/node/value_type.h"
 #include "electionlab/node/view.h"
+#include "electionlab/node/voting.h"
 
 namespace electionlab {
 
@@ -93,6 +94,11 @@ class AnyProtocol {
     /// Returns the longest duration that occurs in the options, such as the longest timeout.
     [[nodiscard]] virtual Duration longest_option(const void* options) const = 0;
     [[nodiscard]] virtual WriteRules write_rules(const void* options) const = 0;
+
+    // --- quorums (see voting.h) ---
+    [[nodiscard]] virtual Voting voting(const void* options) const = 0;
+    /// The engine calls this function only if the kind of quorum is `custom`.
+    [[nodiscard]] virtual bool has_quorum(const void* options, const NodeGroup& nodes) const = 0;
 
     // --- event handlers; each returns the node's role, leader and epoch after the event ---
     /// Constructs the protocol's `Context` in the storage that `at` points to. The engine reuses

@@ -44,6 +44,8 @@ class ProtocolOf final : public AnyProtocol {
         requires(const State<P>& state, const PContext& context, const Message& message) {
             P::is_stale(state, context, message);
         };
+    static constexpr bool has_own_quorums =
+        requires(const Options& options, const NodeGroup& nodes) { P::has_quorum(options, nodes); };
     static constexpr bool may_be_symmetric =
         requires(const Options& options) { P::symmetric(options); };
 
@@ -103,6 +105,22 @@ class ProtocolOf final : public AnyProtocol {
             return P::write_rules(all(options));
         }
         return {};
+    }
+
+    Voting voting([[maybe_unused]] const void* options) const override {
+        if constexpr (requires { P::voting(all(options)); }) {
+            return P::voting(all(options));
+        }
+        return {has_own_quorums             ? QuorumKind::custom
+                : describe().about.majority ? QuorumKind::majority
+                                            : QuorumKind::none};
+    }
+    bool has_quorum([[maybe_unused]] const void* options,
+                    [[maybe_unused]] const NodeGroup& nodes) const override {
+        if constexpr (has_own_quorums) {
+            return P::has_quorum(all(options), nodes);
+        }
+        return false;
     }
 
     ContextBase& make_context(void* at, const void* options,

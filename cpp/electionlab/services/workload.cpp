@@ -284,6 +284,13 @@ class WithWorkload final : private Types, public AnyProtocol {
         return election_.write_rules(of(options).election.get());
     }
 
+    Voting voting(const void* options) const override {
+        return election_.voting(of(options).election.get());
+    }
+    bool has_quorum(const void* options, const NodeGroup& nodes) const override {
+        return election_.has_quorum(of(options).election.get(), nodes);
+    }
+
     // --- event handlers ---
 
     ContextBase& make_context(void* at, const void* options,
@@ -352,9 +359,13 @@ class WithWorkload final : private Types, public AnyProtocol {
     View on_command(void* state, const ContextBase& base, const std::string& name,
                     const Value& fields, EffectBuffer& buffer) const override {
         auto& effects = static_cast<EffectsWithWorkload&>(buffer);
+        effects.election().take_expected_change();
         run_election(state, in(base), effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
             return election_.on_command(s, c, name, fields, e);
         });
+        if (effects.election().take_expected_change()) {
+            effects.expect_leader_change();
+        }
         return finish_input(state, in(base), effects);
     }
     void make_message(void* message, std::size_t kind, const Value& fields) const override {

@@ -268,7 +268,14 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
                     "must not be below plan.from_ms=" + show(plan.from.to_ms()));
         }
     }
-    plan.keep_up = static_cast<NodeId>(in.integer("keep_up", 0, 0, scope.actors));
+    if (const auto* word = in.take("keep_up").get_if<std::string>()) {
+        if (*word != "quorum") {
+            invalid("plan.keep_up", "'" + *word + "'", "must be a number of members or 'quorum'");
+        }
+        plan.keeps_quorum = true;
+    } else {
+        plan.keep_up = static_cast<NodeId>(in.integer("keep_up", 0, 0, scope.actors));
+    }
     plan.seed = static_cast<std::uint64_t>(in.integer("seed", 0, 0, INT64_MAX));
     in.finish();
     return plan;
@@ -638,7 +645,8 @@ Value Action::to_value() const {
             Value::Dict out{{"do", plan.action->to_value()},
                             {"interval_ms", plan.interval.to_value()},
                             {"from_ms", plan.from.to_ms()},
-                            {"keep_up", plan.keep_up},
+                            {"keep_up", plan.keeps_quorum ? Value("quorum")
+                                                          : Value(std::int64_t{plan.keep_up})},
                             {"seed", plan.seed}};
             out.emplace_back("repair_after_ms",
                              plan.repair ? plan.repair_after.to_value() : Value(false));

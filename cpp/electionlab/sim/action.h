@@ -69,8 +69,8 @@ inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind:
 enum class Target : std::uint8_t {
     node,      ///< the node given by number
     leader,    ///< the acting leader with the highest epoch
-    follower,  ///< the lowest-numbered live node that is not a leader
-    random,    ///< a random live member, chosen by the seed
+    follower,  ///< the first live voter that does not lead, or else the first such learner
+    random,    ///< a random live member of the current membership, chosen by the seed
     trigger,   ///< the node that met the condition of the enclosing `when` action
 };
 
@@ -113,6 +113,8 @@ struct FaultPlan {
     /// The minimum number of members that must stay up. A crash or a pause is skipped if it would
     /// leave too few members running.
     NodeId keep_up = 0;
+    /// Whether a crash or a pause is skipped if the remaining live nodes would not be a quorum.
+    bool keeps_quorum = false;
     std::uint64_t seed = 0;
 };
 

@@ -111,6 +111,10 @@ class Cluster {
     [[nodiscard]] virtual NodeState state(NodeId node) const = 0;
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
+    [[nodiscard]] virtual const Quorums& quorums() const = 0;
+    /// The membership that the most recent leader uses, or the initial one. It is empty if the
+    /// protocol has no membership changes.
+    [[nodiscard]] virtual const Configuration& configuration() const = 0;
     [[nodiscard]] virtual const FaultCounts& fault_counts() const = 0;
     /// Returns traffic statistics: the number of messages by kind and by node, the number of
     /// dropped messages by reason, and the leaders' share of all traffic.

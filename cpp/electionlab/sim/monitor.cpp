@@ -10,8 +10,12 @@
 
 namespace electionlab {
 
-void Monitor::reset(NodeId members, Checks checks) {
+void Monitor::reset(NodeId members, Checks checks, const Quorums* quorums) {
     members_ = members;
+    quorums_ = quorums;
+    by_name_ = quorums != nullptr && quorums->needs_names();
+    const bool needs_service = quorums != nullptr && quorums->kind() == QuorumKind::service;
+    needed_ = needs_service ? members + 1 : static_cast<NodeId>(quorum_size(members));
     checks_ = checks;
     measures_ = {};
     configuration_ = {};
@@ -82,16 +86,28 @@ void Monitor::on_configuration(const Configuration& members, Instant now,
                                std::span<const View> views) {
     advance(now);
     configuration_ = members;
+    by_name_ = !members.empty() || quorums_->needs_names();
     update_agreement(views, now);
 }
 
-void Monitor::update_agreement_with_configuration(std::span<const View> views) {
-    const auto is_live = [&](NodeId node) { return node <= members_ && live(views[node - 1]); };
+void Monitor::on_service(std::span<const View> views) {
+    if (quorums_->kind() == QuorumKind::service) {
+        const auto is_live = [&](NodeId service) { return live(views[service - 1]); };
+        needed_ = std::ranges::all_of(quorums_->services(), is_live) ? 1 : members_ + 1;
+    }
+}
+
+void Monitor::update_agreement_by_name(std::span<const View> views) {
+    const auto is_live = [&](NodeId node) { return node <= views.size() && live(views[node - 1]); };
     majority_ = std::any_of(acting_.begin(), acting_.end(), [&](NodeId leader) {
-        return configuration_.is_quorum(
-            [&](NodeId node) { return is_live(node) && views[node - 1].leader == leader; });
+        // A service follows nobody, so only the members can withhold their support.
+        const auto supports = [&](NodeId node) {
+            return node > members_ ? node <= views.size()
+                                   : live(views[node - 1]) && views[node - 1].leader == leader;
+        };
+        return quorums_->has_quorum(supports, configuration_);
     });
-    connected_ = !acting_.empty() && configuration_.is_quorum(is_live);
+    connected_ = !acting_.empty() && quorums_->has_quorum(is_live, configuration_);
     agreed_ = acting_.size() == 1;
     for (NodeId node = 1; agreed_ && node <= members_; ++node) {
         agreed_ = !is_member(node) || (is_live(node) ? views[node - 1].leader == acting_.front()
@@ -109,16 +125,15 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
         named = pick_among_leaders(views);
     }
     majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    // `connected_` says whether a leader can reach a majority. The monitor does not know the
+    // `connected_` says whether a leader can reach a quorum. The monitor does not know the
     // network, so it assumes here that no link is cut. If links may be cut, the simulation corrects
     // the value afterwards by calling `on_links`.
-    connected_ = !acting_.empty() && has_quorum(live_, members_);
+    connected_ = !acting_.empty() && live_ >= needed_;
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
               begun_ == members_;
-    // This is a faster form of the test `!configuration_.empty()`.
-    if (configuration_.voters.words()[0] != 0) [[unlikely]] {
-        update_agreement_with_configuration(views);
+    if (by_name_) [[unlikely]] {
+        update_agreement_by_name(views);
     }
     if (!majority_ && !agreed_) {
         return;

@@ -2,7 +2,7 @@
 // works in the same way for every protocol.
 //
 // The monitor sees only the changes of each node's view (role, leader and epoch) and the times of
-// faults. It never sees a protocol's internal state.
+// faults. It never sees a protocol's internal state, but it asks which nodes are a quorum.
 #pragma once
 
 #include <algorithm>
@@ -23,6 +23,7 @@
 #include "electionlab/node/configuration.h"
 #include "electionlab/node/election_safety.h"
 #include "electionlab/node/view.h"
+#include "electionlab/sim/quorums.h"
 
 namespace electionlab {
 
@@ -38,7 +39,7 @@ struct Failover {
     /// node was already a candidate, this time equals `lost`.
     Instant detected = Instant::never();
     Instant elected = Instant::never();  ///< when a node acted as leader again
-    /// The time at which a majority of all members had begun to follow the new leader.
+    /// The time at which a quorum had begun to follow the new leader.
     Instant followed = Instant::never();
     /// the time at which all live members agreed on the new leader
     Instant agreed = Instant::never();
@@ -67,16 +68,17 @@ struct Measures {
     Instant first_leader = Instant::never();  ///< when a node first acted as leader
     Instant first_agreement = Instant::never();
     Duration no_leader{};  ///< time without an acting leader
-    /// The total time during which no leader is followed by a majority of all members.
+    /// The total time during which no leader is followed by a quorum. If the members do not
+    /// vote, a majority of them takes the place of the quorum.
     Duration no_majority_leader{};
     /// The total time during which the live members do not all follow the same leader.
     Duration no_agreed_leader{};
-    /// The total time during which no leader can exchange messages with a majority.
+    /// The total time during which no leader can exchange messages with a quorum.
     Duration no_connected_leader{};
     Duration split_brain{};           ///< time with two or more acting leaders
     std::int64_t leaderships = 0;     ///< how many times a node began to act as leader
     std::int64_t leader_changes = 0;  ///< how many times leadership moved to a different node
-    /// The number of leader changes with no fault since the previous change.
+    /// The number of leader changes with no fault and no request since the previous change.
     std::int64_t unexplained_changes = 0;
     /// How many times a leader was replaced although it had not crashed or stepped down by itself.
     std::int64_t false_elections = 0;
@@ -99,10 +101,12 @@ class Monitor {
         bool one_leader_at_a_time = false;
     };
 
-    void reset(NodeId members, Checks checks);
+    /// `quorums` must outlive the monitor and its copies. If it is null, every majority of the
+    /// members is a quorum.
+    void reset(NodeId members, Checks checks, const Quorums* quorums = nullptr);
 
     /// Called when a member's view (its role, leader and epoch) changes. `views` holds the views of
-    /// all members after the change.
+    /// all members and services after the change.
     EL_HOT void on_view(NodeId node, const View& before, const View& after, Instant now,
                         std::int64_t step, std::span<const View> views) {
         advance(now);
@@ -121,8 +125,10 @@ class Monitor {
     /// false until every member has started. After this call, `agreed()` no longer waits for this
     /// member.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Records whether an acting leader is connected to a majority of the members. The leader
-    /// counts itself and every live member that it has a two-way link to. Call this function after
+    /// Called when a service starts, crashes, is paused or resumes. Call `on_links` afterwards.
+    void on_service(std::span<const View> views);
+    /// Records whether an acting leader is connected to a quorum. The leader
+    /// counts itself and every live node that it has a two-way link to. Call this function after
     /// every link change. If any link may be cut, also call it when a node's role, leader or epoch
     /// changes.
     void on_links(bool connected, Instant now) {
@@ -131,13 +137,17 @@ class Monitor {
     }
     /// Called when the leader starts to use `members` as the cluster membership. From now on,
     /// `agreed()` checks only that these members follow the leader. Only the voting members count
-    /// towards a majority.
+    /// towards a quorum.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
     /// The cluster membership that the leader uses. It is empty if the protocol has no membership
     /// changes.
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
-    /// Records that a fault has occurred. The fault may explain the next leader change, so that
-    /// change is not counted in `unexplained_changes`.
+    /// False if the node has been removed from the cluster, or has never joined it.
+    [[nodiscard]] bool is_member(NodeId node) const {
+        return configuration_.empty() || configuration_.has_member(node);
+    }
+    /// Records a fault, a repair or a request such as a leadership transfer. It may explain the
+    /// next leader change, so that change is not counted in `unexplained_changes`.
     void on_fault(Instant now) {
         fault_since_change_ = true;
         last_fault_ = now;
@@ -220,14 +230,17 @@ class Monitor {
     }
     EpochRecord* find_record(Epoch epoch);
     EL_COLD NodeId pick_among_leaders(std::span<const View> views) const;
-    [[nodiscard]] bool is_member(NodeId node) const {
-        return configuration_.empty() || configuration_.has_member(node);
-    }
-    EL_COLD void update_agreement_with_configuration(std::span<const View> views);
+    EL_COLD void update_agreement_by_name(std::span<const View> views);
     void update_agreement(std::span<const View> views, Instant now);
 
     NodeId members_ = 0;
+    // The number of live members that a leader needs, unless `by_name_` is set. It is more than
+    // `members_` while a service that the leader needs is down.
+    NodeId needed_ = 0;
+    const Quorums* quorums_ = nullptr;
     Checks checks_;
+    // Whether it matters which members are live or follow a leader, and not only how many.
+    bool by_name_ = false;
     Measures measures_;
     Configuration configuration_;
     CopiedList<Failover> failovers_;

@@ -289,6 +289,7 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
 
 NodeId Simulation::resolve(Target target, ActionKind kind, NodeId trigger,
                            const std::uint64_t* word) {
+    const Configuration& current = monitor_.configuration();
     switch (target) {
         case Target::node:
             return no_node;
@@ -296,21 +297,27 @@ NodeId Simulation::resolve(Target target, ActionKind kind, NodeId trigger,
             return leader();
         case Target::trigger:
             return trigger;
-        case Target::follower:
+        case Target::follower: {
+            NodeId learner = no_node;
             for (NodeId node = 1; node <= members_; ++node) {
                 if (slots_[node - 1].up && !slots_[node - 1].paused && !views_[node - 1].leads()) {
-                    return node;
+                    if (quorums_->is_voter(node, current)) {
+                        return node;
+                    }
+                    learner = learner == no_node && monitor_.is_member(node) ? node : learner;
                 }
             }
-            return no_node;
+            return learner;
+        }
         case Target::random: {
             // A restart picks a crashed node, and a resume picks a paused one. All other actions
-            // pick a live node.
+            // pick a live member.
             const auto fits = [&](NodeId node) {
                 const Slot& slot = slots_[node - 1];
-                return kind == ActionKind::restart  ? slot.started && !slot.up
-                       : kind == ActionKind::resume ? slot.paused
-                                                    : slot.up && !slot.paused;
+                return kind == ActionKind::restart ? slot.started && !slot.up
+                       : kind == ActionKind::resume
+                           ? slot.paused
+                           : slot.up && !slot.paused && monitor_.is_member(node);
             };
             std::int64_t count = 0;
             for (NodeId node = 1; node <= members_; ++node) {
@@ -396,7 +403,18 @@ void Simulation::run_plan(int number) {
         schedule(next, plan.plan.action, no_node, number);
     }
     begin_event(RowKind::action, no_node);
-    if (takes_down && monitor_.live_members() <= plan.plan.keep_up) {
+    const auto leaves_quorum = [&] {
+        const NodeId victim = action.target == Target::node
+                                  ? action.node
+                                  : resolve(action.target, action.kind, no_node, &target);
+        const auto stays_up = [&](NodeId node) {
+            return node != victim && node <= actors_ && slots_[node - 1].up &&
+                   !slots_[node - 1].paused;
+        };
+        return quorums_->has_quorum(stays_up, monitor_.configuration());
+    };
+    if (takes_down && (plan.plan.keeps_quorum ? !leaves_quorum()
+                                              : monitor_.live_members() <= plan.plan.keep_up)) {
         return skip_action(action.kind, no_node,
                            "[skipped_too_few_up] is skipped because too few members are up");
     }

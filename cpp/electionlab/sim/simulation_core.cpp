@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "electionlab/core/quorum.h"
 #include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
@@ -73,8 +72,10 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
     }
     clock_since_.assign(actors_, Instant{});
     inboxes_.assign(actors_, Inbox{});
-    monitor_.reset(members_, {.one_leader_per_epoch = description_->about.epochs,
-                              .one_leader_at_a_time = config_->one_leader_at_a_time});
+    monitor_.reset(members_,
+                   {.one_leader_per_epoch = description_->about.epochs,
+                    .one_leader_at_a_time = config_->one_leader_at_a_time},
+                   quorums_.get());
 }
 
 Instant SimulationCore::next_time() {
@@ -500,26 +501,24 @@ void SimulationCore::update_connectivity() {
     };
     const auto is_connected = [&](NodeId leader) {
         const auto is_linked = [&](NodeId node) {
-            const Role role = node <= members_ ? views_[node - 1].role : Role::down;
+            const Role role = node <= actors_ ? views_[node - 1].role : Role::down;
             const bool live = role != Role::down && role != Role::paused;
             return live && (node == leader || (is_open(leader, node) && is_open(node, leader)));
         };
-        if (!monitor_.configuration().empty()) {
-            return monitor_.configuration().is_quorum(is_linked);
-        }
-        NodeId linked = 0;
-        for (NodeId node = 1; node <= members_; ++node) {
-            linked += is_linked(node);
-        }
-        return has_quorum(linked, members_);
+        return quorums_->has_quorum(is_linked, monitor_.configuration());
     };
     const auto acting = monitor_.acting();
     monitor_.on_links(std::any_of(acting.begin(), acting.end(), is_connected), now_);
 }
 
+void SimulationCore::note_service_change() {
+    monitor_.on_service(views_with_services());
+    update_connectivity();
+}
+
 void SimulationCore::note_never_started(NodeId node) {
     if (node <= members_) {
-        monitor_.on_never_started(node, now_, views());
+        monitor_.on_never_started(node, now_, views_with_services());
         update_connectivity();
     }
 }

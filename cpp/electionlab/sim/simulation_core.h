@@ -27,6 +27,7 @@
 #include "electionlab/sim/event_queue.h"
 #include "electionlab/sim/monitor.h"
 #include "electionlab/sim/network.h"
+#include "electionlab/sim/quorums.h"
 #include "electionlab/sim/timer_table.h"
 #include "electionlab/sim/trace.h"
 
@@ -171,6 +172,7 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] std::span<const View> views() const { return {views_.data(), members_}; }
     [[nodiscard]] NodeId leader() const { return monitor_.leader(views()); }
     [[nodiscard]] const Monitor& monitor() const { return monitor_; }
+    [[nodiscard]] const Quorums& quorums() const { return *quorums_; }
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
@@ -298,8 +300,10 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     void match_message_triggers(NodeId node, std::size_t kind);
 
     // --- links ---
-    // Tells the monitor whether a leader can exchange messages with a majority of the members.
+    // Tells the monitor whether a leader can exchange messages with a quorum.
     void update_connectivity();
+    // Tells the monitor that a service has started, crashed, been paused or resumed.
+    EL_COLD void note_service_change();
     // Tells the monitor that a member crashed or was paused before it had started.
     void note_never_started(NodeId node);
     bool set_cut(NodeId from, NodeId to, bool cut);
@@ -332,6 +336,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
                                           Instant clock) const;
 
     // --- helpers ---
+    [[nodiscard]] std::span<const View> views_with_services() const {
+        return {views_.data(), actors_};
+    }
     std::uint64_t next_order() { return order_++; }
     [[nodiscard]] const NodeConfig& node_config(NodeId node) const {
         return node_configs_[node_configs_.size() == 1 ? 0 : node - 1];
@@ -342,6 +349,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
 
     std::shared_ptr<const SimulationConfig> config_;
     const Description* description_;
+    // The copies of a simulation share this object, so their monitors can all point to it.
+    std::shared_ptr<const Quorums> quorums_;
     NodeId members_;
     NodeId actors_;
     Recorder trace_;

@@ -75,29 +75,31 @@ std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (protocol_->configuration(cell(1)) != nullptr) {
         return why_no_voter_quorum(views);
     }
-    const auto live = static_cast<NodeId>(std::ranges::count_if(views, is_up));
-    if (!description_->about.majority || has_quorum(live, members_)) {
+    const auto is_live = [&](NodeId node) {
+        return is_up(node <= members_ ? views[node - 1] : view(node));
+    };
+    if (!quorums_->members_vote() || quorums_->has_quorum(is_live, {})) {
         return "";
     }
-    return std::string(impossible) + std::to_string(live) +
-           (live == 1 ? " node is up" : " nodes are up") + ", and a quorum of " +
-           std::to_string(members_) + " needs " + std::to_string(quorum_size(members_));
-}
-
-std::vector<NodeId> Simulation::needed_services() const {
-    std::vector<NodeId> services;
-    NodeId node = members_;
-    for (const ActorKind& kind : protocol_->actors(options_.get(), members_)) {
-        for (NodeId left = kind.count; left > 0; --left) {
-            ++node;
-            // Skip the service named "resource". Leaders write to that service, but an election
-            // does not need it.
-            if (kind.name != "resource") {
-                services.push_back(node);
-            }
+    // A node with its own options may be content with fewer nodes.
+    for (const auto& [node, own] : own_options_) {
+        const Quorums of_node(*protocol_, own.all.get(), members_);
+        if (is_live(node) && (!of_node.members_vote() || of_node.has_quorum(is_live, {}))) {
+            return "";
         }
     }
-    return services;
+    const auto live = std::ranges::count_if(views, is_up);
+    return std::string(impossible) + std::to_string(live) +
+           (live == 1 ? " node is up" : " nodes are up") +
+           (quorums_->needs_names() ? ", which is not a quorum"
+                                    : ", and a quorum of " + std::to_string(members_) + " needs " +
+                                          std::to_string(quorum_size(members_)));
+}
+
+// A protocol with its own rule for quorums decides itself which of its services it needs.
+std::span<const NodeId> Simulation::needed_services() const {
+    return quorums_->kind() == QuorumKind::custom ? std::span<const NodeId>{}
+                                                  : quorums_->services();
 }
 
 bool Simulation::linked(NodeId a, NodeId b) const {
@@ -127,7 +129,7 @@ std::string Simulation::why_no_leader() const {
     if (std::string why = why_no_quorum(views()); !why.empty()) {
         return why + (waiting == 0 ? "" : "; not started yet: " + std::to_string(waiting));
     }
-    const std::vector<NodeId> services = needed_services();
+    const std::span<const NodeId> services = needed_services();
     for (const NodeId service : services) {
         if (!is_up(view(service))) {
             return std::string(impossible) + "the service is " +
@@ -168,25 +170,39 @@ std::optional<Duration> Simulation::median_round_trip() const {
         }
         return sum;
     };
-    const std::vector<NodeId> services = needed_services();
-    const std::size_t answers = description_->about.majority ? quorum_size(members_) - 1 : 1;
     // Limit the number of nodes to examine, because the nodes of a large cluster are similar.
     constexpr NodeId most = 50;
+    const bool asks_services = quorums_->kind() == QuorumKind::service;
     std::optional<Duration> shortest;
     for (NodeId node = 1; node <= std::min(members_, most); ++node) {
-        std::vector<Duration> trips;
-        for (const NodeId service : services) {
-            trips.push_back(trip(node, service));
-        }
-        for (NodeId other = 1; services.empty() && other <= members_; ++other) {
-            if (other != node && is_up(view(other))) {
-                trips.push_back(trip(node, other));
+        // The round trip to each node that would answer, indexed by node id.
+        std::vector<std::optional<Duration>> trips(actors_ + 1);
+        std::vector<Duration> limits;
+        for (NodeId other = 1; other <= actors_ && is_up(view(node)); ++other) {
+            const bool is_asked = other <= members_
+                                      ? !asks_services
+                                      : std::ranges::count(quorums_->services(), other) != 0;
+            if (other != node && is_asked && is_up(view(other))) {
+                limits.push_back(*(trips[other] = trip(node, other)));
             }
         }
-        if (is_up(view(node)) && trips.size() >= answers && answers > 0) {
-            std::ranges::nth_element(trips,
-                                     trips.begin() + static_cast<std::ptrdiff_t>(answers - 1));
-            shortest = std::min(shortest.value_or(trips[answers - 1]), trips[answers - 1]);
+        // Returns whether the node needs more answers than arrive within `limit`.
+        const auto is_too_short = [&](Duration limit) {
+            const auto answers = [&](NodeId other) {
+                return other == node ||
+                       (other <= actors_ && trips[other] && *trips[other] <= limit);
+            };
+            return quorums_->kind() != QuorumKind::none &&
+                   !quorums_->has_quorum(answers, monitor_.configuration());
+        };
+        // A node that is a quorum by itself waits for no answer.
+        if (quorums_->members_vote() && is_up(view(node)) && !is_too_short(Duration{-1})) {
+            return std::nullopt;
+        }
+        std::ranges::sort(limits);
+        if (const auto enough = std::ranges::partition_point(limits, is_too_short);
+            enough != limits.end()) {
+            shortest = std::min(shortest.value_or(*enough), *enough);
         }
     }
     return shortest;
@@ -215,9 +231,9 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    // If the protocol does not elect by majority, one missing node or cut link may block it. This
+    // If the protocol does not elect by a quorum, one missing node or cut link may block it. This
     // is not true of every protocol, so report the fault only as a likely cause.
-    if (!description_->about.majority) {
+    if (!quorums_->members_vote()) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +
                    (missing == 1 ? "is" : "are") + " down or paused";

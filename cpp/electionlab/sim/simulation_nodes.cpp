@@ -18,12 +18,12 @@ void Simulation::forget_memory(NodeId node) {
 }
 
 // Passes any change in the leader's list of members to the monitor. The monitor needs this list to
-// decide whether a majority or all members follow the leader.
+// decide whether a quorum or all members follow the leader.
 void Simulation::follow_configuration() {
     const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
     const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
     if (members != nullptr && *members != monitor_.configuration()) {
-        monitor_.on_configuration(*members, now_, views());
+        monitor_.on_configuration(*members, now_, views_with_services());
         update_connectivity();
         view_changed_ = true;
     }
@@ -205,8 +205,14 @@ void Simulation::handle_restart(NodeId node) {
 
 void Simulation::handle_command(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
+    // An earlier message or timer may have set the flag, but only a command is a request.
+    effects_->take_expected_change();
     last_.view = protocol_->on_command(cell_of(slot), context(node, slot), action.command,
                                        action.fields, emptied_effects(slot));
+    // The monitor must learn of the request before it sees the resulting leader change.
+    if (effects_->take_expected_change() || (node <= members_ && last_.view != views_[node - 1])) {
+        monitor_.on_fault(now_);
+    }
     if (trace_) {
         add_notes(node, effects_->notes());
     }

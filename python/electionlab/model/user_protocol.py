@@ -29,12 +29,12 @@ import dataclasses
 import functools
 import inspect
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import meant, milliseconds, no_such, whole_number
+from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
 from electionlab.model.topology import Topology
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
@@ -181,6 +181,7 @@ class NodeContext:
         self.disk = disk
         self.memory = memory
         self._persist = False
+        self._expects_leader_change = False
         self._sends: list[tuple[int, int, dict[str, Any]]] = []
         self._timers: list[tuple[int, int, tuple[float, float] | None]] = []
         self._notes: list[str] = []
@@ -192,8 +193,8 @@ class NodeContext:
 
     @property
     def quorum(self) -> int:
-        """The size of the smallest majority of all members."""
-        return self.members // 2 + 1
+        """The size of the smallest majority of the voters."""
+        return (self.members - len(self._protocol.non_voters)) // 2 + 1
 
     def persist(self) -> None:
         """Writes ``self.disk`` to stable storage. The handler's messages wait for the write."""
@@ -256,6 +257,15 @@ class NodeContext:
             raise ValueError(f"about={about!r}: must be an actor other than this node")
         return number, peer
 
+    def expect_leader_change(self) -> None:
+        """Says that the node has accepted a command that may change the leader later.
+
+        Call this in ``on_command``, for example when a leader begins a handover. The change then
+        does not count in ``unexplained_changes``, and ``recovery_ms`` counts from the command. The
+        call is not needed if the command changes the node's role, leader or epoch at once.
+        """
+        self._expects_leader_change = True
+
     def note(self, text: str) -> None:
         """Adds a free-text note to the trace that explains why the node made a decision.
 
@@ -287,7 +297,9 @@ class UserProtocol:
             They are numbered after the members, in this order. They run the same handlers, so use
             ``ctx.node`` to tell them apart.
         epochs: If true, the engine checks that epochs increase and have at most one leader each.
-        majority: Whether an election needs more than half of all members.
+        majority: Whether an election needs more than half of the voters. For any other rule,
+            override `has_quorum`.
+        non_voters: The members that never count towards a quorum.
     """
 
     name: str = ""
@@ -300,6 +312,7 @@ class UserProtocol:
     services: Mapping[str, int] = {}
     epochs: bool = False
     majority: bool = False
+    non_voters: Collection[Any] = ()
 
     def __init__(self, nodes: int) -> None:
         self.nodes = whole_number("nodes", nodes, 1, _core.max_nodes)
@@ -378,7 +391,27 @@ class UserProtocol:
         """
         raise NotImplementedError
 
+    def has_quorum(self, nodes: frozenset[Any]) -> bool:
+        """Returns whether these nodes can elect a leader without any others.
+
+        Override this method if the attribute ``majority`` does not describe your quorums. The
+        measures, the experiments and `Cluster.has_quorum` then all use it. The answer may depend
+        only on ``nodes`` and the protocol's options, and a superset of a quorum must be a quorum.
+
+        Args:
+            nodes: A set of voters and services.
+        """
+        raise NotImplementedError
+
     # --- what the engine calls ---
+
+    def _voting(self) -> tuple[bool, list[int]]:
+        """Returns whether `has_quorum` is overridden, and the ids of the non-voters."""
+        ids = [whole_number("non_voters", node, 1, self.nodes) for node in self.non_voters]
+        return type(self).has_quorum is not UserProtocol.has_quorum, ids
+
+    def _has_quorum(self, ids: list[int]) -> bool:
+        return truth("has_quorum's result", self.has_quorum(frozenset(ids)))
 
     def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
         """Returns a new protocol object in which some constructor arguments are changed.
@@ -464,7 +497,8 @@ class UserProtocol:
             self.on_start(ctx)
         else:
             self.on_restart(ctx)
-        return ctx.disk, ctx.memory, ctx._persist, ctx._sends, ctx._timers, ctx._notes
+        effects = ctx._persist, ctx._sends, ctx._timers, ctx._notes, ctx._expects_leader_change
+        return ctx.disk, ctx.memory, *effects
 
     def _view(
         self, node: int, members: int, actors: int, disk: Any, memory: Any

@@ -151,6 +151,12 @@ struct Bully {
 
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Voting voting(const Options& options) {
+        return {options.minimum_nodes > 1 ? QuorumKind::custom : QuorumKind::none};
+    }
+    static bool has_quorum(const Options& options, const NodeGroup& nodes) {
+        return nodes.size() >= options.minimum_nodes;
+    }
 
  private:
     static void on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects);

@@ -184,6 +184,16 @@ struct Paxos {
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
+    static Voting voting(const Options& options) {
+        const bool are_majorities = options.prepare_quorum.kind == Quorum::Kind::majority &&
+                                    options.accept_quorum.kind == Quorum::Kind::majority;
+        return {are_majorities ? QuorumKind::majority : QuorumKind::custom};
+    }
+    /// Nodes can choose a value on their own only if they can complete both phases.
+    static bool has_quorum(const Options& options, const NodeGroup& nodes) {
+        return options.prepare_quorum.is_met(nodes, nodes.members) &&
+               options.accept_quorum.is_met(nodes, nodes.members);
+    }
     /// Tells the model checker which fields hold round numbers, so that it can renumber them. It
     /// may renumber a ballot's `round`, but not the ballot's `node`.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {

@@ -231,6 +231,7 @@ void Zab::on_command(State& s, const Context& ctx, const Command& command, Effec
     if (const auto* request = std::get_if<Propose>(&command)) {
         return propose(s, ctx, request->value, effects);
     }
+    effects.expect_leader_change();
     effects.broadcast(Closed{});
 }
 

@@ -93,6 +93,10 @@ struct HeartbeatElection {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
+    static Voting voting(const Options& options) {
+        const bool pauses = options.partition_handling == PartitionHandling::pause_minority;
+        return {pauses ? QuorumKind::majority : QuorumKind::none};
+    }
     static std::vector<Property<HeartbeatElection>> properties();
 
  private:

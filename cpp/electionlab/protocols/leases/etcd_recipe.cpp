@@ -200,6 +200,7 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
         effects.note("[not_a_contender] does not take part in elections");
     } else if (std::holds_alternative<Campaign>(command)) {
         if (m.step == Step::out) {
+            effects.expect_leader_change();
             campaign(s, ctx, m.lease == kv::no_lease ? Step::granting : Step::putting, effects);
         } else if (m.step == Step::resigning) {
             // The member may campaign again only after its old key has been deleted.

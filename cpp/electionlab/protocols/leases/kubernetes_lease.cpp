@@ -204,6 +204,7 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
     if (std::holds_alternative<DeleteLease>(command)) {
         if (is_server(ctx) && s.disk.exists) {
             effects.note("[deletes_lease] deletes the lease, including its count of transitions");
+            effects.expect_leader_change();
             s.disk.exists = false;
             s.disk.record = {};
             ++s.disk.resource_version;
@@ -216,6 +217,7 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
         // request to release the lease is still unanswered.
         if (s.memory.phase == Phase::stopped ||
             (s.memory.phase == Phase::releasing && !s.memory.acts)) {
+            effects.expect_leader_change();
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
@@ -224,6 +226,7 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
         s.memory.acts = false;
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("[cancels_elector] has done its work and cancels its elector");
+        effects.expect_leader_change();
         stop(s, ctx, true, effects);
     }
 }

@@ -381,6 +381,14 @@ struct Raft : RaftMessages {
         return Election::is_stale(s, ctx, message);
     }
 
+    static Voting voting(const Options& options) {
+        const bool is_majority = options.extensions.quorum.kind == Quorum::Kind::majority;
+        return {is_majority ? QuorumKind::majority : QuorumKind::custom,
+                options.extensions.non_voters};
+    }
+    static bool has_quorum(const Options& options, const NodeGroup& nodes) {
+        return options.extensions.is_quorum(nodes, nodes.members);
+    }
     /// Explains why the live nodes cannot elect a leader. Returns an empty string if they can.
     static std::string why_no_leader(const Options& options, std::span<const View> views);
 

@@ -528,6 +528,7 @@ struct RaftExtensions : RaftMessages {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
         ext.transfer_to = command.to;
+        effects.expect_leader_change();
         // The leader gives up its lease for the rest of the term, because the followers will vote
         // for the target of the transfer even during the lease. The TimeoutNow message may be
         // delayed, so the target may run for election at any later time.

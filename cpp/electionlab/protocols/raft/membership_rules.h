@@ -168,6 +168,7 @@ void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& ch
         }
         effects.note("[accepts_change] accepts the change");
         s.memory.change = change;
+        effects.expect_leader_change();
     }
 }
 

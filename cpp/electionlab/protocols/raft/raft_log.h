@@ -223,6 +223,11 @@ struct RaftLog : RaftMessages {
     static const Configuration& configuration(const State& s) {
         return latest_membership(s).members;
     }
+    static Voting voting(const Options& options) { return Raft<>::voting(options); }
+    /// The engine asks only if the quorums are not majorities, and then the voters never change.
+    static bool has_quorum(const Options& options, const NodeGroup& nodes) {
+        return Raft<>::has_quorum(options, nodes);
+    }
     static About about();
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Invariant<RaftLog>, 3> invariants();
