@@ -1,18 +1,22 @@
 #include "electionlab/catalog/loaded.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <deque>
 #include <filesystem>
 #include <fstream>
 #include <functional>
-#include <iterator>
 #include <map>
 #include <mutex>
-#include <set>
+#include <system_error>
 
 #include <dlfcn.h>
 #include <unistd.h>
+#ifdef __ELF__
+#include <link.h>
+#endif
 
 #include "electionlab/core/errors.h"
 #include "electionlab/node/export.h"
@@ -25,16 +29,54 @@ struct LoadedProtocols {
     // This is a deque so that pointers to its entries stay valid when it grows.
     std::deque<CatalogEntry> entries;
     std::map<std::string, const CatalogEntry*, std::less<>> by_name;
-    std::set<std::string> opened;  // paths of the libraries that have been opened
 } loaded_protocols;
 
 std::string read_library(const std::string& path) {
-    std::ifstream file(path, std::ios::binary);
-    std::string content(std::istreambuf_iterator<char>(file), {});
-    if (!file || content.empty()) {
-        invalid("path", "'" + path + "'", "must be a readable library");
+    std::error_code error;
+    // Only a regular file has a size. Reading anything else could fail or block forever.
+    const std::uintmax_t size = std::filesystem::file_size(path, error);
+    std::string content(error ? 0 : size, '\0');
+    if (content.empty() ||
+        !std::ifstream(path, std::ios::binary)
+             .read(content.data(), static_cast<std::streamsize>(content.size()))) {
+        const bool is_folder = std::filesystem::is_directory(path, error);
+        invalid("path", "'" + path + "'",
+                std::string("must be a readable library") + (is_folder   ? ", but is a folder"
+                                                             : size == 0 ? ", but is empty"
+                                                                         : ""));
     }
     return content;
+}
+
+// Returns whether the file is shorter than its headers say. dlopen would map the missing part of
+// such an ELF file, and the first access to it would end the process with SIGBUS. The loader of
+// macOS makes this check itself.
+bool is_truncated([[maybe_unused]] std::string_view content) {
+#ifdef __ELF__
+    const auto lacks = [&](std::uint64_t offset, std::uint64_t size) {
+        return offset > content.size() || size > content.size() - offset;
+    };
+    ElfW(Ehdr) header;
+    if (!content.starts_with(ELFMAG)) {
+        return false;
+    }
+    if (lacks(0, sizeof header)) {
+        return true;
+    }
+    std::memcpy(&header, content.data(), sizeof header);
+    if (lacks(header.e_phoff, header.e_phnum * sizeof(ElfW(Phdr))) ||
+        lacks(header.e_shoff, header.e_shnum * sizeof(ElfW(Shdr)))) {
+        return true;
+    }
+    for (std::size_t i = 0; i < header.e_phnum; ++i) {
+        ElfW(Phdr) segment;
+        std::memcpy(&segment, content.data() + header.e_phoff + i * sizeof segment, sizeof segment);
+        if (lacks(segment.p_offset, segment.p_filesz)) {
+            return true;
+        }
+    }
+#endif
+    return false;
 }
 
 // Throws unless the library was compiled for this version of the engine. The check searches the
@@ -48,7 +90,10 @@ void check_library_version(const std::string& path, const std::string& content) 
             "path", "'" + path + "'",
             "contains no protocol; use `electionlab build` to make a library from a source file");
     }
-    const std::string version = content.c_str() + mark + before.size();
+    // A damaged file can hold any bytes here, and the message must be readable text.
+    const auto begin = content.begin() + static_cast<std::ptrdiff_t>(mark + before.size());
+    const std::string version(
+        begin, std::find_if(begin, content.end(), [](char c) { return c < ' ' || c > '~'; }));
     if (version != EL_LIBRARY_VERSION) {
         invalid("path", "'" + path + "'",
                 "was compiled for " + version + ", but this is " +
@@ -56,31 +101,44 @@ void check_library_version(const std::string& path, const std::string& content) 
     }
 }
 
-const AnyProtocol& open_library(const std::string& path) {
-    void* const library = dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL);
-    void* const make = library == nullptr ? nullptr : dlsym(library, "electionlab_protocol");
-    if (make == nullptr) {
-        invalid("path", "'" + path + "'", std::string("cannot be loaded: ") + dlerror());
+// Writes `content` to a new file whose name begins with `prefix`, loads that file and deletes it.
+// Returns null and sets `why` if a step fails.
+void* open_as(const std::string& prefix, const std::string& content, std::string& why) {
+    std::string copy = prefix + ".XXXXXX";
+    const int file = mkstemp(copy.data());
+    void* library = nullptr;
+    why = "a copy cannot be written to " + copy;
+    if (file >= 0) {
+        close(file);
+        if (std::ofstream out(copy, std::ios::binary); out << content << std::flush) {
+            library = dlopen(copy.c_str(), RTLD_NOW | RTLD_LOCAL);
+            why = library == nullptr ? dlerror() : "";
+        }
+        unlink(copy.c_str());
     }
-    return *reinterpret_cast<const AnyProtocol* (*)()>(make)();
+    return library;
 }
 
-// Loads a rebuilt library through a temporary copy. The copy is needed because dlopen returns the
-// old library for a path that it has loaded before, even if the file has changed.
+// Loads a private copy of the library. The process would crash if somebody overwrote a file that it
+// has mapped, and dlopen returns the old code for a path that it has loaded before. The copy is
+// made beside the library if possible, because the library may look for its own dependencies there.
 const AnyProtocol& open_copy(const std::string& path, const std::string& content) {
-    std::string copy = path + ".XXXXXX";
-    const int file = mkstemp(copy.data());
-    if (file < 0) {
-        invalid("path", "'" + path + "'",
-                "was rebuilt, and can only be reloaded if its folder is writable");
+    std::string why, why_not_elsewhere;
+    void* library = open_as(path, content, why);
+    if (library == nullptr) {
+        std::error_code error;
+        library = open_as(std::filesystem::temp_directory_path(error) / "electionlab", content,
+                          why_not_elsewhere);
     }
-    close(file);
-    std::ofstream(copy, std::ios::binary) << content;
-    const struct Remover {
-        const std::string& path;
-        ~Remover() { std::filesystem::remove(path); }
-    } remover{copy};
-    return open_library(copy);
+    if (library == nullptr) {
+        invalid("path", "'" + path + "'",
+                "cannot be loaded: " + why + "; from the temporary folder: " + why_not_elsewhere);
+    }
+    void* const make = dlsym(library, "electionlab_protocol");
+    if (make == nullptr) {
+        invalid("path", "'" + path + "'", "cannot be loaded, because it exports no protocol");
+    }
+    return *reinterpret_cast<const AnyProtocol* (*)()>(make)();
 }
 
 void check_library_name(const std::string& path, std::string_view name) {
@@ -104,17 +162,20 @@ void check_library_name(const std::string& path, std::string_view name) {
 
 }  // namespace
 
-std::string load_protocol(const std::string& file) {
-    const std::string path = std::filesystem::weakly_canonical(file);
+std::string load_protocol(const std::string& path) {
     const std::string content = read_library(path);
+    if (is_truncated(content)) {
+        invalid(
+            "path", "'" + path + "'",
+            "is cut short or damaged; copy it again, or compile it again with `electionlab build`");
+    }
     check_library_version(path, content);
     const std::string build = "build " + std::to_string(std::hash<std::string>{}(content));
-    auto& [lock, entries, by_name, opened] = loaded_protocols;
+    auto& [lock, entries, by_name] = loaded_protocols;
     const std::lock_guard guard(lock);
     auto known = by_name.find(build);
     if (known == by_name.end()) {
-        const bool is_new = opened.insert(path).second;
-        const AnyProtocol& protocol = is_new ? open_library(path) : open_copy(path, content);
+        const AnyProtocol& protocol = open_copy(path, content);
         check_library_name(path, protocol.describe().about.name);
         known = by_name.emplace(build, &entries.emplace_back(protocol)).first;
     }

@@ -8,12 +8,14 @@
 
 namespace electionlab {
 
-/// Loads a protocol from the shared library at `path`. The library is never unloaded.
+/// Loads a protocol from a private copy of the shared library at `path`, so the file may be
+/// overwritten afterwards. The library is never unloaded.
 ///
 /// Returns a unique name for this build of the library. `find_protocol` accepts that name from then
 /// on. If several builds of a protocol are loaded, the protocol's own name (`about().name`) refers
-/// to the one that was loaded last. Throws `InvalidArgument` if the file contains no protocol, was
-/// compiled for another version of the engine, or uses the name of a built-in protocol.
+/// to the one that was loaded last. Throws `InvalidArgument` if the file is cut short, contains no
+/// protocol, was compiled for another version of the engine, or uses the name of a built-in
+/// protocol.
 std::string load_protocol(const std::string& path);
 
 /// Finds a loaded protocol by its own name, or by the unique name that `load_protocol` returned.
