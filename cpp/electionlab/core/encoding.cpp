@@ -65,6 +65,8 @@ Value decode_field(const FieldInfo& info, const std::int64_t*& at) {
             return decode_fields(info.fields, at);
         case FieldType::text:
             return decode_text(at);
+        case FieldType::log_value:
+            return LogValue(*at++).to_value();
         case FieldType::any:
             return decode_any(at);
         case FieldType::optional:
@@ -106,6 +108,8 @@ void check_value(const FieldInfo& info, const Value& value, const std::string& n
             return need(value.get_if<bool>() != nullptr, "must be true or false");
         case FieldType::text:
             return need(value.get_if<std::string>() != nullptr, "must be text");
+        case FieldType::log_value:
+            return (void)LogValue::parse(value, name);
         case FieldType::any:
             return;
         case FieldType::enumeration: {

@@ -4,6 +4,7 @@
 
 #include <bit>
 #include <cstdint>
+#include <iterator>
 #include <limits>
 #include <string>
 #include <string_view>
@@ -23,18 +24,20 @@ enum class FieldType : std::uint8_t {
     node_list,
     record,
     text,
-    optional,  ///< encoded as 0, or as 1 followed by the value
-    list,      ///< encoded as its length, followed by its items
-    any,       ///< a `Value` of any type, used for the messages of Python protocols
+    log_value,  ///< a `LogValue`, which is a whole number or text
+    optional,   ///< encoded as 0, or as 1 followed by the value
+    list,       ///< encoded as its length, followed by its items
+    any,        ///< a `Value` of any type, used for the messages of Python protocols
 };
 
 /// Returns the name of a field type, as users see it in the catalogue of protocols. Durations are
 /// shown in milliseconds.
 constexpr std::string_view enum_name(FieldType type) {
-    constexpr std::string_view names[] = {"integer", "boolean", "enumeration", "duration_ms",
-                                          "nodes",   "record",  "text",        "optional",
-                                          "list",    "any"};
-    return static_cast<std::size_t>(type) < 10 ? names[static_cast<std::size_t>(type)] : "";
+    constexpr std::string_view names[] = {"integer",  "boolean", "enumeration", "duration_ms",
+                                          "nodes",    "record",  "text",        "log_value",
+                                          "optional", "list",    "any"};
+    return static_cast<std::size_t>(type) < std::size(names) ? names[static_cast<std::size_t>(type)]
+                                                             : "";
 }
 
 struct FieldInfo {
@@ -88,6 +91,8 @@ EL_SMALL FieldInfo field_info(std::string_view name) {
         }
     } else if constexpr (std::same_as<T, std::string>) {
         info.type = FieldType::text;
+    } else if constexpr (std::same_as<T, LogValue>) {
+        info.type = FieldType::log_value;
     } else if constexpr (OpaqueField<T>) {
         info.type = FieldType::any;
     } else {
@@ -122,6 +127,8 @@ void encode_field(const T& field, Sink& sink) {
         sink.push_back(field.ns);
     } else if constexpr (std::same_as<T, std::string>) {
         encode_text(field, sink);
+    } else if constexpr (std::same_as<T, LogValue>) {
+        sink.push_back(field.word());
     } else if constexpr (OpaqueField<T>) {
         encode_any(field.to_value(), sink);
     } else if constexpr (detail::is_optional<T>) {

@@ -9,8 +9,8 @@
 //
 // `check_fields<VoteReply>()` fails to compile if a member is missing from the list or has an
 // unsupported type. A field can be an integer, a bool, an enumeration, a `Duration` or `Instant`,
-// an `IdList` or `NodeSet`, a `std::string`, another struct with EL_FIELDS, or a `std::optional` or
-// `std::vector` of any of these.
+// an `IdList` or `NodeSet`, a `std::string`, a `LogValue`, another struct with EL_FIELDS, or a
+// `std::optional` or `std::vector` of any of these.
 #pragma once
 
 #include <concepts>
@@ -28,6 +28,7 @@
 #include "electionlab/core/id_list.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/core/inlining.h"
+#include "electionlab/core/log_value.h"
 #include "electionlab/core/node_set.h"
 #include "electionlab/core/random.h"
 #include "electionlab/core/time.h"
@@ -130,9 +131,9 @@ constexpr std::size_t member_count() {
 
 /// The types that a field of a message or a state may have.
 template <class T>
-concept FieldValue =
-    HasFields<T> || NamedEnum<T> || std::integral<T> || TimeField<T> || NodeIds<T> ||
-    std::same_as<T, std::string> || OpaqueField<T> || detail::is_optional<T> || detail::is_list<T>;
+concept FieldValue = HasFields<T> || NamedEnum<T> || std::integral<T> || TimeField<T> ||
+                     NodeIds<T> || std::same_as<T, std::string> || std::same_as<T, LogValue> ||
+                     OpaqueField<T> || detail::is_optional<T> || detail::is_list<T>;
 
 /// Fails to compile if T, or any type nested in T, is not allowed as a field.
 template <class T>
@@ -159,7 +160,7 @@ template <class T>
 constexpr bool check_field() {
     static_assert(FieldValue<T>,
                   "a field must be a whole number, bool, an enumeration with enum_name, Duration, "
-                  "Instant, IdList, NodeSet, std::string, a struct with EL_FIELDS, or a "
+                  "Instant, IdList, NodeSet, std::string, LogValue, a struct with EL_FIELDS, or a "
                   "std::optional or std::vector of these; see the type of check_field above");
     if constexpr (HasFields<T>) {
         return check_fields<T>();
@@ -187,6 +188,8 @@ void hash_into(std::uint64_t& hash, const T& value) {
         hash_word(hash, static_cast<std::uint64_t>(value));
     } else if constexpr (TimeField<T>) {
         hash_word(hash, static_cast<std::uint64_t>(value.ns));
+    } else if constexpr (std::same_as<T, LogValue>) {
+        hash_word(hash, static_cast<std::uint64_t>(value.word()));
     } else if constexpr (OpaqueField<T>) {
         hash_word(hash, value.hash());
     } else if constexpr (std::same_as<T, std::string>) {

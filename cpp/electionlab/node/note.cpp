@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "electionlab/core/inlining.h"
+#include "electionlab/core/log_value.h"
 
 namespace electionlab {
 namespace {
@@ -21,7 +22,7 @@ std::string_view name_at(const char* name) {
 struct NoteField {
     std::string_view name;
     bool is_node = false;
-    std::int64_t value = 0;
+    Value value;
 };
 
 }  // namespace
@@ -35,7 +36,9 @@ std::string Note::sentence() const {
         if (*at != '{' || *++at == '{') {
             out += *at;
         } else {
-            out += std::to_string(*value++);
+            out += detail::is_log_value(detail::end_of_name(at)) ? LogValue(*value).label()
+                                                                 : std::to_string(*value);
+            ++value;
             at += std::string_view(at).find('}');
         }
     }
@@ -49,6 +52,9 @@ EL_SMALL void Note::add_to(Value::Dict& row) const {
         if (*at == '{' && *++at != '{') {
             const std::string_view name = name_at(at);
             fields[count] = {name, at[name.size()] == ':', values[count]};
+            if (detail::is_log_value(at + name.size())) {
+                fields[count] = {name, false, LogValue(values[count]).to_value()};
+            }
             ++count;
         }
     }

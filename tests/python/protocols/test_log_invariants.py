@@ -32,8 +32,6 @@ def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:
 
 
 def proposal(name: str, node: Any, value: int) -> el.actions.Action:
-    if name == "viewstamped":
-        return el.actions.command(node, "Request", operation=value)
     return el.actions.command(node, "Propose", value=value)
 
 

@@ -19,7 +19,7 @@ from tests.python.classroom.test_grading import SOLUTIONS
 from tests.support import ROOT, rows, settled
 
 FORMAT = re.compile(r'"\[(\w+)\] ([^"]*)"')
-FIELD = r"\{\w+(?::node)?\}"
+FIELD = r"\{\w+(?::\w+)?\}"
 
 
 def engine_source() -> str:

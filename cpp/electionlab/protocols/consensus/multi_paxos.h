@@ -78,7 +78,7 @@ struct MultiPaxos {
     using Options = MultiPaxosOptions;
     using Nodes = NodeSet<max_ballot_nodes>;
     /// The value in one slot of the log. An empty value is a no-op.
-    using Value = std::optional<std::int64_t>;
+    using Value = std::optional<LogValue>;
 
     /// The proposal with the highest ballot that an acceptor has accepted in one slot of the log.
     /// If the acceptor has accepted nothing in that slot, `ballot.round` is 0.
@@ -139,7 +139,7 @@ struct MultiPaxos {
 
     /// A client asks the leader to put a value into the next slot.
     struct Propose {
-        std::int64_t value = 0;
+        LogValue value;
         EL_FIELDS(Propose, value)
     };
     using Command = std::variant<Propose>;
@@ -159,7 +159,7 @@ struct MultiPaxos {
         bool hole = false;  ///< True if the node has not accepted any value in this slot yet.
         Value value;
         [[nodiscard]] std::string label() const {
-            return hole ? "" : value ? std::to_string(*value) : "no-op";
+            return hole ? "" : value ? value->label() : "no-op";
         }
         EL_FIELDS(Entry, hole, value)
     };

@@ -101,7 +101,7 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
             "[refuses_client_not_primary] is not the primary, so the client must ask another node");
         return;
     }
-    m.log.push_back(std::get<Request>(command).operation);
+    m.log.push_back(std::get<Propose>(command).value);
     m.prepared.at(ctx.self - 1) = m.log.last_index();
     effects.broadcast(Prepare{m.view, m.log.last_index(), m.log.back(), m.committed});
     effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));

@@ -69,13 +69,13 @@ struct ViewstampedOptions {
 struct Viewstamped {
     using Options = ViewstampedOptions;
     using Nodes = NodeSet<1000>;
-    using Log = electionlab::Log<std::int64_t>;  ///< a log of client operations
+    using Log = electionlab::Log<LogValue>;  ///< a log of client operations
 
     // --- messages of normal operation (section 4.1) ---
     struct Prepare {
         Epoch view = 0;
         std::int64_t number = 0;
-        std::int64_t operation = 0;
+        LogValue operation;
         /// How many operations are committed (the paper's commit-number).
         std::int64_t committed = 0;
         EL_FIELDS(Prepare, view, number, operation, committed)
@@ -138,12 +138,13 @@ struct Viewstamped {
     using Message = std::variant<Prepare, PrepareOk, Commit, StartViewChange, DoViewChange,
                                  StartView, Recovery, RecoveryResponse, GetState, NewState>;
 
-    /// A client asks the primary to execute an operation.
-    struct Request {
-        std::int64_t operation = 0;
-        EL_FIELDS(Request, operation)
+    /// A client asks the primary to execute an operation. The paper calls this message REQUEST, but
+    /// the command has the same name in every protocol with a log.
+    struct Propose {
+        LogValue value;
+        EL_FIELDS(Propose, value)
     };
-    using Command = std::variant<Request>;
+    using Command = std::variant<Propose>;
 
     // --- state (Figure 2) ---
     enum class Status : std::uint8_t { normal, view_change, recovering };
@@ -179,7 +180,7 @@ struct Viewstamped {
         Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
         bool reported = false;  ///< whether this node has sent DoViewChange for this view
         Found found;
-        GhostState<std::int64_t> ghost;
+        GhostState<LogValue> ghost;
         EL_FIELDS(Memory, status, view, last_normal, log, committed, prepared, starting, reported,
                   found, ghost)
     };
@@ -216,7 +217,7 @@ struct Viewstamped {
 
     // --- access to the log for the log invariants ---
     using Logs = LogInvariants<Viewstamped>;
-    static LogView<std::int64_t> log(const State& s) {
+    static LogView<LogValue> log(const State& s) {
         return {s.memory.log, s.memory.view, s.memory.committed};
     }
     /// Returns the view to which a log entry belongs. Entries do not store a view number, so every

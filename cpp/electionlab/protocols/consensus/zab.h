@@ -170,8 +170,8 @@ struct Zab {
 
     struct Transaction {
         Zxid zxid;
-        std::int64_t value = 0;
-        [[nodiscard]] std::string label() const { return std::to_string(value); }
+        LogValue value;
+        [[nodiscard]] std::string label() const { return value.label(); }
         EL_FIELDS(Transaction, zxid, value)
     };
 
@@ -269,7 +269,7 @@ struct Zab {
     };
     /// A client asks the leader to broadcast a value.
     struct Propose {
-        std::int64_t value = 0;
+        LogValue value;
         EL_FIELDS(Propose, value)
     };
     using Command = std::variant<CloseConnections, Propose>;
@@ -457,7 +457,7 @@ struct Zab {
     // --- synchronisation and broadcast (zab_log.cpp) ---
     static NewLeader synchronisation(const State& s, const Learner& l);
     static void synchronise(State& s, const NewLeader& m, Effects& effects);
-    static void propose(State& s, const Context& ctx, std::int64_t value, Effects& effects);
+    static void propose(State& s, const Context& ctx, LogValue value, Effects& effects);
     static void commit(State& s, const Context& ctx, Effects& effects);
     static void update_committed(State& s, std::int64_t committed);
 };

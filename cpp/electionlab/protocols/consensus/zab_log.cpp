@@ -80,7 +80,7 @@ void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
 
 // --- broadcast ---
 
-void Zab::propose(State& s, const Context& ctx, std::int64_t value, Effects& effects) {
+void Zab::propose(State& s, const Context& ctx, LogValue value, Effects& effects) {
     if (!view(s, ctx).leads()) {
         return effects.note(
             "[refuses_client_not_leader] is not the leader, so the client must ask another node");

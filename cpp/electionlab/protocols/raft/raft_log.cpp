@@ -24,14 +24,14 @@ About RaftLog::about() {
 }
 
 // Returns a short label for the entry. The formats are:
-//   42               a client's value
+//   42 or 'x=1'      a client's value
 //   no-op            a leader's no-op
 //   {1,2,3}          a configuration with these voters
 //   {1,2,3}&{3,4,5}  a joint configuration, with the old voters first
 //   {1,2,3}+{4}      a configuration in which node 4 is a learner
 std::string RaftLog::Entry::label() const {
     if (!members) {
-        return value ? std::to_string(*value) : "no-op";
+        return value ? value->label() : "no-op";
     }
     const auto list = [](const Nodes& nodes) {
         std::string text;

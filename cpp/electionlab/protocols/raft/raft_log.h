@@ -40,7 +40,7 @@ struct RaftLog : RaftMessages {
     /// A log entry holds a client's value or a configuration. A leader's no-op holds neither.
     struct Entry {
         Term term = 0;
-        std::optional<std::int64_t> value{};
+        std::optional<LogValue> value{};
         std::optional<Configuration> members{};
         EL_FIELDS(Entry, term, value, members)
         [[nodiscard]] std::string label() const;
@@ -101,7 +101,7 @@ struct RaftLog : RaftMessages {
 
     // --- Commands ---
     struct Propose {
-        std::int64_t value = 0;
+        LogValue value;
         EL_FIELDS(Propose, value)
     };
     /// Adds a voter. The node first joins as a learner, and is promoted once it has caught up.

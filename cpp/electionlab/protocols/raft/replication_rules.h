@@ -110,10 +110,10 @@ void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects
         return;
     }
     effects.note("[commits_entries] commits and applies the entries up to index {index}", index);
-    answer_clients(
-        s, index,
-        "[answers_value_applied] answers that the value {value} is applied as entry {index}",
-        effects);
+    answer_clients(s, index,
+                   "[answers_value_applied] answers that the value {value:log_value} is applied as "
+                   "entry {index}",
+                   effects);
     s.memory.commit_index = index;
     const Index committed = membership_at(s, index).index;
     if (committed > s.disk.committed_configuration && !Bug::configuration_on_apply(ctx)) {
@@ -140,18 +140,20 @@ void RaftLog::on_elected(State& s, const Context& ctx, Effects& effects) {
 void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& effects) {
     if (!leads(s)) {
         return effects.note(
-            "[refuses_value_not_leader] refuses the value {value} because it is not the leader",
-            command.value);
+            "[refuses_value_not_leader] refuses the value {value:log_value} because it is not the "
+            "leader",
+            command.value.word());
     }
     // The leader refuses new values during a leadership transfer, because new entries could keep
     // the target from catching up (Ongaro's thesis, section 3.10).
     if (s.memory.extensions.transfer_to != no_node) {
         return effects.note(
-            "[refuses_value_handover] refuses the value {value} because it is handing over",
-            command.value);
+            "[refuses_value_handover] refuses the value {value:log_value} because it is handing "
+            "over",
+            command.value.word());
     }
-    effects.note("[appends_value] appends the value {value} as entry {index}", command.value,
-                 s.disk.log.last_index() + 1);
+    effects.note("[appends_value] appends the value {value:log_value} as entry {index}",
+                 command.value.word(), s.disk.log.last_index() + 1);
     replicate(s, ctx, {.term = s.disk.current_term, .value = command.value}, effects);
 }
 
@@ -308,7 +310,7 @@ void RaftLog::answer_clients(const State& s, Index last, NoteFormat<std::int64_t
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
         ++index;
         if (entry_id(s, index).term == s.disk.current_term && s.disk.log.at(index).value) {
-            effects.note(format, *s.disk.log.at(index).value, index);
+            effects.note(format, s.disk.log.at(index).value->word(), index);
         }
     }
 }
@@ -322,10 +324,11 @@ bool RaftLog::may_read(const State& s, const Context& ctx) {
 // A leader that steps down tells its waiting clients that the outcome is unknown, because the next
 // leader may either commit or overwrite their entries.
 void RaftLog::on_deposed(State& s, Effects& effects) {
-    answer_clients(s, s.disk.log.last_index(),
-                   "[answers_value_unknown] answers that the value {value} in entry {index} may or "
-                   "may not commit",
-                   effects);
+    answer_clients(
+        s, s.disk.log.last_index(),
+        "[answers_value_unknown] answers that the value {value:log_value} in entry {index} may or "
+        "may not commit",
+        effects);
     if (!s.memory.change.members.empty()) {
         effects.note("[answers_change_unknown] answers that the change may or may not commit");
     }

@@ -9,8 +9,8 @@
 //     GhostState<Entry> ghost;                    a field of its Memory, which no rule may touch
 //     P::properties()                             returns Logs::properties() and any of its own
 //
-// `Entry` must be a number, or a struct with a method `label()`. If `Entry` has no field `term`, P
-// must also provide the first of these two functions:
+// `Entry` must be a `LogValue`, or a struct with a field `value` and a method `label()`. If `Entry`
+// has no field `term`, P must also provide the first of these two functions:
 //
 //     P::term_at(state, index)                    the term that an entry belongs to
 //     P::logs_match(state, state)                 optional: replaces Raft's form of log matching
@@ -119,7 +119,8 @@ class LogInvariants {
         for (std::int64_t index = 1; index <= log.entries.last_index(); ++index) {
             rows.emplace_back(Value::Dict{{"index", index},
                                           {"term", term_at(s, index)},
-                                          {"label", label(log.entries.at(index))},
+                                          {"value", value_of(log.entries.at(index))},
+                                          {"label", log.entries.at(index).label()},
                                           {"committed", index <= log.committed},
                                           {"applied", index <= log.applied},
                                           {"snapshot", index <= log.compacted}});
@@ -268,8 +269,8 @@ class LogInvariants {
             return P::log(s).entries.at(index).term;
         }
     }
-    static std::string label(std::int64_t entry) { return std::to_string(entry); }
-    static std::string label(const HasFields auto& entry) { return entry.label(); }
+    static Value value_of(LogValue entry) { return entry.to_value(); }
+    static Value value_of(const HasFields auto& entry) { return to_value(entry.value); }
 };
 
 }  // namespace electionlab

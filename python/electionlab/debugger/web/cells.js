@@ -59,7 +59,7 @@ class LogCells {
         this.about = about;
         this.act = act;
         this.value = 100;
-        const proposal = about.commands.find(({ name }) => /^(Propose|Request)$/.test(name));
+        const proposal = about.commands.find(({ name }) => name === "Propose");
         this.propose = make("button", { type: "button", text: "Propose a value",
             hidden: !act || !proposal,
             onclick: () => this.command(proposal.name, { [proposal.fields[0]]: ++this.value }) });

@@ -43,8 +43,8 @@ bool only(Replica& node, NodeId to, const Kind& message) {
 Value request(NodeId node, std::int64_t operation) {
     return Dict{{"action", "command"},
                 {"node", node},
-                {"command", "Request"},
-                {"fields", Dict{{"operation", operation}}}};
+                {"command", "Propose"},
+                {"fields", Dict{{"value", operation}}}};
 }
 
 std::vector<std::string> broken(const Story& s) {
@@ -101,9 +101,9 @@ TEST_CASE("viewstamped: node 1 is the first primary, and later views rotate roun
 TEST_CASE("viewstamped: an operation is committed when a majority holds it, in order",
           "[viewstamped][safety][4.1]") {
     Replica primary = member(1, 5);
-    primary.command(V::Request{71});
+    primary.command(V::Propose{71});
     CHECK(only(primary, no_node, V::Prepare{1, 1, 71, 0}));
-    primary.command(V::Request{72});
+    primary.command(V::Propose{72});
     primary.receive(2, V::PrepareOk{1, 1});
     primary.receive(2, V::PrepareOk{1, 1});
     primary.receive(3, V::PrepareOk{0, 1});  // a reply from an earlier view
@@ -114,7 +114,7 @@ TEST_CASE("viewstamped: an operation is committed when a majority holds it, in o
     CHECK(primary.state.memory.committed == 2);
     primary.expire(V::Timer::heartbeat);
     CHECK(only(primary, no_node, V::Commit{1, 2}));
-    primary.command(V::Request{73});
+    primary.command(V::Propose{73});
     primary.expire(V::Timer::heartbeat);  // the uncommitted operation is resent
     CHECK(only(primary, no_node, V::Prepare{1, 3, 73, 2}));
 }
@@ -142,7 +142,7 @@ TEST_CASE("viewstamped: a backup takes operations in order and asks for what it 
     CHECK(only(backup, 1, V::PrepareOk{1, 3}));
     backup.receive(1, V::NewState{1, {71, 72}, 2});  // an older, shorter state is ignored
     CHECK(backup.state.memory.log == Operations{71, 72, 73});
-    backup.command(V::Request{9});
+    backup.command(V::Propose{9});
     CHECK(backup.effects.sends().empty());
 }
 
@@ -255,7 +255,7 @@ TEST_CASE(
     "viewstamped: a node that missed StartView requests the state, and keeps its log until then",
     "[viewstamped][safety][5.2]") {
     Replica node = member(1);  // the old primary
-    node.command(V::Request{71});
+    node.command(V::Propose{71});
     node.receive(2, V::Commit{2, 0});
     CHECK(only(node, 2, V::GetState{2}));
     CHECK(node.view().leads());
@@ -273,7 +273,7 @@ TEST_CASE(
     CHECK(other.view() == View{Role::follower, 2, 2});
 
     Replica primary = member(1);
-    primary.command(V::Request{71});
+    primary.command(V::Propose{71});
     primary.receive(3, V::GetState{1});
     CHECK(only(primary, 3, V::NewState{1, {71}, 0}));
     primary.receive(3, V::GetState{2});
@@ -341,7 +341,7 @@ TEST_CASE("viewstamped: a recovering node ignores other messages, and sends a ne
 TEST_CASE("viewstamped: only normal nodes answer a recovery, and only the primary with its log",
           "[viewstamped][safety][4.3]") {
     Replica primary = member(1);
-    primary.command(V::Request{71});
+    primary.command(V::Propose{71});
     primary.receive(3, V::PrepareOk{1, 1});
     primary.receive(2, V::Recovery{4, 0});
     CHECK(only(primary, 2, V::RecoveryResponse{1, 4, {71}, 1}));
