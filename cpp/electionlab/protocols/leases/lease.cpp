@@ -163,6 +163,14 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
 // asks. The manager counts the lease's duration from now, but the holder counts from when it sent
 // the request. The lease therefore expires earlier for the holder than for the manager.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects) {
+    // A renewal can arrive after the Release that followed it. Granting it would block the lease
+    // for a whole TTL, because the sender has resigned and ignores the answer.
+    if (from == s.memory.released_by && m.asked_at <= s.memory.asked_at) {
+        return effects.note(
+            "[ignores_released_holder] ignores a late renewal from node {holder:node}, which has "
+            "released the lease",
+            from);
+    }
     // The lease may expire at this very instant, before the expiry timer has fired. In that case,
     // free the lease now.
     if (ctx.clock >= s.memory.until) {
@@ -174,6 +182,7 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
                      s.disk.token);
         effects.persist();
         s.memory.asked_at = m.asked_at;
+        s.memory.released_by = no_node;
         grant(s, ctx, from, effects);
     } else if (s.memory.holder == from) {
         const bool known = s.memory.asked_at != Instant{} && s.memory.asked_at != Instant::never();
@@ -190,6 +199,8 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effe
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
         effects.note("[gets_lease_back] gets the lease back from node {holder:node}", from);
         set_free(s, ctx, effects);
+        s.memory.released_by = from;
+        s.memory.asked_at = m.released_at;
     }
 }
 

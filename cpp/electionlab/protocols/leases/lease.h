@@ -127,9 +127,12 @@ struct Lease {
         bool waits = false;
         /// The fencing token of the last lease that this member released.
         Epoch released = 0;
-        /// The timestamp in the holder's latest Ask. Only the manager uses this field.
+        /// The timestamp in the holder's latest Ask, or in its Release. Only the manager uses this
+        /// field.
         Instant asked_at;
-        EL_FIELDS(Memory, holder, token, until, since, waits, released, asked_at)
+        /// The node that released the last lease, until the manager grants the next one.
+        NodeId released_by = no_node;
+        EL_FIELDS(Memory, holder, token, until, since, waits, released, asked_at, released_by)
     };
     using State = electionlab::State<Lease>;
     using Context = electionlab::Context<Options>;

@@ -323,6 +323,7 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m
         return;
     }
     s.memory.leader = no_node;
+    s.memory.resigned_term = m.term;
     // The leader's lease ended when it resigned, so this node need not withhold its vote any
     // longer.
     Extensions::stop_withholding(s);
@@ -338,6 +339,19 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m
         }
         wait = std::max(wait * 2, ctx.options.successor_backoff);
     }
+}
+
+// Returns whether the leader of this node's term sent the message before or while it resigned. The
+// node must ignore such a message. Otherwise it would follow that leader again, wait for a whole
+// election timeout, and meanwhile refuse the successor's PreVote.
+EL_COLD bool RaftLog::is_from_resigned_leader(const State& s, const Message& message) {
+    const auto has_resigned_term = [&](const auto* m) {
+        return m != nullptr && m->term == s.memory.resigned_term && m->term == s.disk.current_term;
+    };
+    return has_resigned_term(std::get_if<AppendEntries>(&message)) ||
+           has_resigned_term(std::get_if<InstallSnapshot>(&message)) ||
+           has_resigned_term(std::get_if<Heartbeat>(&message)) ||
+           has_resigned_term(std::get_if<Resignation>(&message));
 }
 
 }  // namespace electionlab

@@ -155,6 +155,9 @@ void RaftLog::clear_unused_fields(State& s, const Context& ctx) {
         memory.answered = memory.votes;
     }
     memory.extensions.lease_given_up &= leads(s);
+    if (memory.resigned_term != s.disk.current_term) {
+        memory.resigned_term = 0;
+    }
 }
 
 void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
@@ -208,6 +211,12 @@ void RaftLog::on_message(State& s, const Context& ctx, NodeId from, const Messag
     if (has_lost_disk(s.disk)) {
         return effects.note(
             "[ignores_after_lost_disk] ignores node {sender:node} because it has lost its own disk",
+            from);
+    }
+    if (s.memory.resigned_term != 0 && is_from_resigned_leader(s, message)) {
+        return effects.note(
+            "[ignores_resigned_leader] ignores a late message from node {leader:node}, which has "
+            "resigned",
             from);
     }
     run_handler(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });

@@ -187,9 +187,11 @@ struct RaftLog : RaftMessages {
         /// The index of the entry that the leader is writing to its own disk. `Timer::written`
         /// expires when that write is complete.
         Index writing = 0;
+        /// The current term if its leader has resigned, and otherwise 0.
+        Term resigned_term = 0;
         GhostState<Entry> ghost;
         EL_FIELDS(Memory, role, leader, votes, answered, extensions, commit_index, progress, change,
-                  writing, ghost)
+                  writing, resigned_term, ghost)
     };
     using State = electionlab::State<RaftLog>;
     using Context = electionlab::Context<Options>;
@@ -235,7 +237,8 @@ struct RaftLog : RaftMessages {
     /// Tells the model checker which fields hold terms, so that it can renumber them. The terms of
     /// log entries are renumbered too.
     static constexpr bool is_epoch(std::string_view, std::string_view field) {
-        return field == "current_term" || field == "term" || field == "next_term";
+        return field == "current_term" || field == "term" || field == "next_term" ||
+               field == "resigned_term";
     }
     static bool symmetric(const Options& options);
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
@@ -341,6 +344,7 @@ struct RaftLog : RaftMessages {
     static Configuration next_configuration(const State& s, const Context& ctx);
     static bool advance_change(State& s, const Context& ctx, Effects& effects);
     static bool has_one_configuration(const State& s);
+    static bool is_from_resigned_leader(const State& s, const Message& message);
 };
 
 }  // namespace electionlab
