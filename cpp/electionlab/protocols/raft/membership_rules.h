@@ -136,7 +136,8 @@ void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effe
 
 // Accepts or refuses a request for a membership change. The leader refuses it while another change
 // is in progress, unless that change is only waiting for a learner to catch up. The learner might
-// never catch up, so the new request replaces the waiting change.
+// never catch up, so the new request replaces the waiting change. During a leadership transfer, the
+// leader accepts only a change that removes or demotes the target, and cancels the transfer.
 void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& change,
                            Effects& effects) {
     const bool has_pending_change = !s.memory.change.members.empty();
@@ -144,9 +145,10 @@ void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& ch
     change.members.voters.for_each([&](NodeId node) {
         has_candidate |= node <= ctx.members && ctx.options.extensions.may_lead(node);
     });
+    const NodeId target = s.memory.extensions.transfer_to;
     if (!leads(s)) {
         effects.note("[refuses_change_not_leader] refuses the change because it is not the leader");
-    } else if (s.memory.extensions.transfer_to != no_node) {
+    } else if (target != no_node && change.members.has_voter(target)) {
         effects.note("[refuses_change_handover] refuses the change because it is handing over");
     } else if (has_uncommitted_configuration(s, ctx) || configuration(s).is_joint() ||
                (has_pending_change && !has_committed_in_term(s))) {
@@ -169,6 +171,9 @@ void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& ch
         effects.note("[accepts_change] accepts the change");
         s.memory.change = change;
         effects.expect_leader_change();
+        if (target != no_node) {
+            cancel_transfer_to_non_voter(s, effects);
+        }
     }
 }
 
@@ -287,6 +292,16 @@ void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
         return send_entries(s, ctx, target, effects);
     }
     effects.send(target, TimeoutNow{s.disk.current_term});
+}
+
+// A leader cancels a transfer whose target is removed or demoted, as etcd's raft does in
+// `switchToConfig`. Otherwise the leader would refuse its clients until the transfer times out.
+void RaftLog::cancel_transfer_to_non_voter(State& s, Effects& effects) {
+    effects.note(
+        "[cancels_handover_not_voter] cancels the handover because node {target:node} is leaving "
+        "the voters",
+        s.memory.extensions.transfer_to);
+    Extensions::end_transfer(s, effects);
 }
 
 // Unlike a leadership transfer, a resignation makes the leader step down at once (Kafka's KIP-595).

@@ -135,6 +135,11 @@ void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     if (leads(s)) {
         await_own_write(s, ctx, effects);
     }
+    // A change that began before a leadership transfer may just have removed the transfer's target.
+    if (const NodeId target = s.memory.extensions.transfer_to;
+        target != no_node && !may_campaign(s, ctx, target)) {
+        cancel_transfer_to_non_voter(s, effects);
+    }
     // Reads may have been waiting for the leader's no-op to commit, so try to answer them now.
     if (s.memory.extensions.rounds.open != 0) {
         Extensions::close_round(s, ctx, effects);

@@ -344,6 +344,7 @@ struct RaftLog : RaftMessages {
     static Configuration next_configuration(const State& s, const Context& ctx);
     static bool advance_change(State& s, const Context& ctx, Effects& effects);
     static bool has_one_configuration(const State& s);
+    static void cancel_transfer_to_non_voter(State& s, Effects& effects);
     static bool is_from_resigned_leader(const State& s, const Message& message);
 };
 
