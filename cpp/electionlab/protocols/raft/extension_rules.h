@@ -617,17 +617,22 @@ struct RaftExtensions : RaftMessages {
 
     // Makes a read wait until a quorum confirms that this node still leads. The confirmation must
     // come from heartbeats that were sent after the read arrived, because earlier heartbeats do not
-    // prove that the node still led at that time.
+    // prove that the node still led at that time. The notes name the first round that will do, so
+    // that a reader of the trace can match each answer to its reads.
     static void confirm_read(State& s, const Context& ctx, Effects& effects) {
         auto& ext = s.memory.extensions;
         if (ext.rounds.open != 0) {
             effects.note(
-                "[delays_read_for_next_round] delays the read until the next round of heartbeats");
+                "[delays_read_for_next_round] delays the read until round {round} of its "
+                "heartbeats",
+                ext.rounds.sent + 1);
             ++ext.reads.queued;
             return;
         }
         effects.note(
-            "[delays_read_for_quorum] delays the read until a quorum confirms that it leads");
+            "[delays_read_for_quorum] delays the read until a quorum confirms in round {round} "
+            "that it leads",
+            ext.rounds.sent + 1);
         ++ext.reads.waiting;
         send_round(s, ctx, effects);
     }
@@ -654,7 +659,7 @@ struct RaftExtensions : RaftMessages {
         if (!P::is_quorum(s, ctx, ext.rounds.acknowledged) || !P::may_read(s, ctx)) {
             return;
         }
-        ext.rounds.open = 0;
+        const std::int64_t round = std::exchange(ext.rounds.open, 0);
         if (ctx.options.extensions.reads == ReadPolicy::lease && !ext.lease_given_up) {
             ext.leased = true;
             ext.lease_until =
@@ -663,8 +668,8 @@ struct RaftExtensions : RaftMessages {
         if (ext.reads.waiting > 0) {
             effects.note(
                 "[answers_queued_reads] answers the queued reads ({count} in all) because a quorum "
-                "has confirmed term {term}",
-                ext.reads.waiting, s.disk.current_term);
+                "has confirmed round {round}",
+                ext.reads.waiting, round);
             ext.reads.answered += ext.reads.waiting;
         }
         ext.reads.waiting = std::exchange(ext.reads.queued, 0);
