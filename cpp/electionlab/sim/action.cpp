@@ -165,7 +165,19 @@ void read_command(Action& action, Reader& in, const ActionScope& scope) {
     for (KindInfo& kind : kinds) {
         kind.fields = within(std::move(kind.fields), 1, scope.actors);
     }
-    check_command(kinds, action.command, action.fields);
+    try {
+        check_command(kinds, action.command, action.fields);
+    } catch (const InvalidArgument& error) {
+        // A simulation cannot create a machine, which surprises a user who adds a member.
+        const bool adds_member = action.command == "AddVoter" || action.command == "AddLearner" ||
+                                 action.command == "ChangeVoters";
+        if (!adds_member || std::ranges::count(kinds, action.command, &KindInfo::name) == 0) {
+            throw;
+        }
+        throw InvalidArgument(std::string(error.what()) +
+                              ". Declare a machine that joins later at the start, and leave it out "
+                              "of the voters, as in RaftLog(nodes=4, voters=[1, 2, 3])");
+    }
 }
 
 void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) {
