@@ -61,7 +61,7 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
     cluster = core.Cluster("raft", nodes, {}, {"seed": 1, "initial_leader": 1}, False)
 
     def run(events: int) -> int:
-        cluster.run_engine(None, events, "never", None, False)
+        cluster._run_engine(None, events, "never", None, False)
         return int(cluster.event_count)
 
     before = run(5000)
@@ -71,7 +71,7 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
 def trials(core: Any, protocol: str, options: dict[str, Any], config: dict[str, Any]) -> int:
     """Runs trials in which the leader crashes."""
     table = core.run_trials(protocol, 5, options, config, CRASH, trials=2000, threads=1)
-    return int(table["events"].sum())
+    return int(table["event_count"].sum())
 
 
 def states(core: Any) -> int:

@@ -24,7 +24,7 @@ def whole_state(cluster: el.Cluster) -> dict[str, Any]:
     nodes = range(1, cluster.actors + 1)
     return {
         "fingerprint": cluster.fingerprint,
-        "now_ns": cluster.now_ns,
+        "now_ns": cluster._now_ns,
         "events": cluster.event_count,
         "nodes": [cluster.node(node) for node in nodes],
         "pending": [(repr(p), p.fields, p.sent_ms) for p in cluster.pending],

@@ -87,7 +87,7 @@ def compare(case: Case) -> tuple[float, int]:
     )  # fmt: skip
     counted = runs.column("leaderships") - 1
     if case.system == "etcd":
-        counted = runs.column("rounds") - runs.column("split_votes")
+        counted = runs.column("epochs_with_candidates") - runs.column("split_votes")
     elif stalls:  # a leader that wakes up would count as a leadership
         counted = runs.column("leader_changes")
     return per_month * case.hours / HOURS_PER_MONTH, int(counted.sum())

@@ -223,7 +223,7 @@ def split_votes(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Rep
     points = [
         _raft(nodes, latency * _UNIT_MS, failed) for nodes, failed, latency, _ in QUOTED_SPLITS
     ]
-    found = _measure("rounds", points, trials=trials, seed=seed, threads=threads)
+    found = _measure("epochs_with_candidates", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for (nodes, failed, latency, quoted), rounds in zip(QUOTED_SPLITS, found, strict=True):
         split = int((rounds > 1).sum())
@@ -262,7 +262,7 @@ def terms_needed(
     Source: section 9.3.
     """
     points = [_raft(nodes, above_zero("latencies", x) * _UNIT_MS, failed) for x in latencies]
-    found = _measure("rounds", points, trials=trials, seed=seed, threads=threads)
+    found = _measure("epochs_with_candidates", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for latency, rounds in zip(latencies, found, strict=True):
         expected = 1 / (1 - split_vote_probability(nodes, nodes - failed, latency))

@@ -78,7 +78,7 @@ def _figures(cluster: el.Cluster) -> dict[str, float]:
         "leader": cluster.leader or 0,
         "epoch": max((node.epoch for node in live), default=0),
         "committed": min(values, default=0),
-        "failover_ms": failovers[0]["until_elected_ms"] if failovers else 0.0,
+        "failover_ms": failovers[0]["elected_ms"] if failovers else 0.0,
     }
     return {
         name: float("inf") if value is None else value

@@ -2,6 +2,7 @@
 // and inspecting it.
 #include <algorithm>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -87,12 +88,19 @@ StopWhen stop_of(const std::string& text) {
             "must be 'never', 'leader', 'agreement', 'no_leader' or 'violation'");
 }
 
+// The fields of `NewLeader`, as Python passes them.
+using Awaited = std::tuple<std::int64_t, bool, NodeId>;
+
+NewLeader new_leader_of(const Awaited& wanted) {
+    return {std::get<0>(wanted), std::get<1>(wanted), std::get<2>(wanted)};
+}
+
 // Runs the cluster in short batches, so that Python can handle Ctrl-C between them. The GIL is
 // normally released during a batch. It stays held if there is a `watch` callback or if the
 // protocol is written in Python.
 bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_steps,
          const std::string& stop, const std::optional<py::function>& watch, bool in_python,
-         const std::optional<py::dict>& condition) {
+         const std::optional<py::dict>& condition, const std::optional<Awaited>& new_leader) {
     const Instant until = until_ms ? instant_of(*until_ms, "until") : Instant::never();
     const StopWhen when = stop_of(stop);
     if (max_steps < 0) {
@@ -113,6 +121,12 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         }
         watcher = [&, inner = std::move(watcher)](const Event& event) {
             return (inner && inner(event)) || cluster.holds(wanted);
+        };
+    }
+    if (new_leader) {
+        watcher = [&, inner = std::move(watcher)](const Event& event) {
+            return (inner && inner(event)) ||
+                   cluster.new_leader(new_leader_of(*new_leader)) != no_node;
         };
     }
     BatchSizer batches;
@@ -192,10 +206,14 @@ void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::i
 namespace {
 
 // Adds a final overload of `method` that accepts any arguments and raises a readable error. Without
-// this overload, a call with wrong arguments would make pybind11 print the C++ signatures.
+// this overload, a call with wrong arguments would make pybind11 print the C++ signatures. The
+// method's docstring must begin with its signature, because `help` would otherwise list both
+// overloads.
 template <class... Extra>
 void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* method,
                            const char* takes) {
+    py::options options;
+    options.disable_function_signatures();
     cluster.def(method, [=](const Cluster&, const py::args& args, const py::kwargs& named) {
         const std::string others = py::len(named) > 0 ? std::string(py::repr(named)) : "";
         invalid("arguments", std::string(py::repr(args)) + others,
@@ -221,14 +239,14 @@ void bind_cluster(py::module_& m) {
             "record: Keep the history, which the trace and undo need.\n\nRaises:\n    ValueError: "
             "An argument is unknown or out of range; the message names it.")
         .def(
-            "start_trial",
+            "_start_trial",
             [](Cluster& c, std::uint64_t trial) {
                 const ClusterGuard guard(c);
                 c.start_trial(trial);
             },
             py::arg("trial"),
             "Resets the cluster to run another trial of the same seed. Requires record=False.")
-        .def("forked", &forked,
+        .def("_forked", &forked,
              "An independent copy of the same class. Python attributes are not copied.")
         .def(
             "step",
@@ -237,13 +255,13 @@ void bind_cluster(py::module_& m) {
                 const Event& event = c.step();
                 return event ? event_object(event, c.description()) : py::none();
             },
-            "Runs the next event.\n\n"
+            "step(self) -> electionlab._core.Event | None\n\nRuns the next event.\n\n"
             "Returns:\n    The event, or None if no events are left.")
-        .def("run_engine", &run, py::arg("until_ms"), py::arg("max_steps"), py::arg("stop"),
+        .def("_run_engine", &run, py::arg("until_ms"), py::arg("max_steps"), py::arg("stop"),
              py::arg("watch"), py::arg("in_python"), py::arg("condition") = py::none(),
-             "See electionlab.Cluster.run.")
+             py::arg("new_leader") = py::none(), "See electionlab.Cluster.run.")
         .def(
-            "settle_step",
+            "_settle_step",
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
                 const ClusterGuard guard(c);
                 const Event* event = c.settle_step();
@@ -265,7 +283,7 @@ void bind_cluster(py::module_& m) {
             "Raises:\n    ValueError: The action is unknown, out of range, or refers to a message "
             "or timer that does not exist. The cluster is unchanged.")
         .def(
-            "peek_trace",
+            "_peek_trace",
             [](const Cluster& c, const std::optional<py::dict>& action) {
                 if (!action) {
                     return c.peek(nullptr);
@@ -291,17 +309,17 @@ void bind_cluster(py::module_& m) {
             "such "
             "event, or is not recorded.")
         .def(
-            "pending_events",
+            "_pending_events",
             [](const Cluster& c) { return pending_list(c.pending(), c.description()); },
             "All pending events, in the order in which they are due.")
         .def(
-            "node_fields",
+            "_node_fields",
             [](const Cluster& c, const py::object& node) {
                 return to_python(c.node(check_node(c, node)));
             },
             py::arg("node"), "A node's state as a dictionary of its fields.")
         .def(
-            "python_state",
+            "_python_state",
             [](const Cluster& c, const py::object& node) {
                 return python_state(c.state(check_node(c, node)));
             },
@@ -314,13 +332,17 @@ void bind_cluster(py::module_& m) {
                 const View v = c.view(check_node(c, node));
                 return py::make_tuple(enum_name(v.role), v.leader, v.epoch);
             },
-            py::arg("node"), "A node's role, the leader it follows, and its epoch.")
+            py::arg("node"),
+            "view(self, node: object) -> tuple\n\nA node's role, the leader it follows, and its "
+            "epoch.")
         .def(
             "is_cut",
             [](const Cluster& c, const py::object& from, const py::object& to) {
                 return c.is_cut(check_node(c, from, "sender"), check_node(c, to, "receiver"));
             },
-            py::arg("sender"), py::arg("receiver"), "Whether messages in this direction are lost.")
+            py::arg("sender"), py::arg("receiver"),
+            "is_cut(self, sender: object, receiver: object) -> bool\n\nWhether messages in this "
+            "direction are lost.")
         .def(
             "forms_quorum",
             [](const Cluster& c, const py::list& nodes) {
@@ -351,7 +373,7 @@ void bind_cluster(py::module_& m) {
             "now", [](const Cluster& c) { return c.now().to_ms(); },
             "The simulated time in milliseconds since the start.")
         .def_property_readonly(
-            "now_ns", [](const Cluster& c) { return c.now().ns; },
+            "_now_ns", [](const Cluster& c) { return c.now().ns; },
             "The simulated time in whole nanoseconds since the start.")
         .def_property_readonly("event_count", &Cluster::steps, "How many events have happened.")
         .def_property_readonly("last_event", &Cluster::last_step,
@@ -366,8 +388,10 @@ void bind_cluster(py::module_& m) {
             [](const Cluster& c, const py::object& node) {
                 return c.actor_kind(check_node(c, node));
             },
-            py::arg("node"), "Returns 'member' for a member, or the kind of service for a service.")
-        .def_property_readonly("leader_id", &Cluster::leader,
+            py::arg("node"),
+            "actor_kind(self, node: object) -> str\n\nReturns 'member' for a member, or the kind "
+            "of service for a service.")
+        .def_property_readonly("_leader_id", &Cluster::leader,
                                "The acting leader with the highest epoch, or 0 if there is none.")
         .def_property_readonly(
             "agreed", [](Cluster& c) { return c.monitor().agreed(); },
@@ -379,20 +403,33 @@ void bind_cluster(py::module_& m) {
         .def_property_readonly(
             "live_members", [](Cluster& c) { return c.monitor().live_members(); },
             "How many members are up and not paused.")
-        .def_property_readonly("why_no_leader", &Cluster::why_no_leader,
-                               "Why no leader can be elected right now; empty if one can.")
-        .def_property_readonly("what_hinders", &Cluster::what_hinders,
-                               "The likely reason why a possible election has not succeeded, such "
-                               "as slow links, lost messages or split votes; empty if unknown.")
-        .def_property_readonly(
-            "why_not_agreed", [](Cluster& c) { return why_not_agreed(c); },
-            "Why the live nodes do not agree on the leader; empty if they do.")
         .def(
-            "measures",
+            "_explain",
+            [](const Cluster& c) {
+                const Diagnosis found = c.explain();
+                return py::make_tuple(enum_name(found.state), found.reason);
+            },
+            "The state of the leadership, and the reason for it. See electionlab.Cluster.explain.")
+        .def(
+            "_new_leader_id",
+            [](const Cluster& c, const Awaited& wanted) {
+                return c.new_leader(new_leader_of(wanted));
+            },
+            py::arg("wanted"),
+            "The leader that electionlab.Cluster.run_until_new_leader waits for, or 0.")
+        .def(
+            "_elected_in",
+            [](Cluster& c, const py::object& node) {
+                const NodeId id = check_node(c, node);
+                return id <= c.members() ? c.monitor().elected_in(id) : 0;
+            },
+            py::arg("node"), "The number of the event in which a node was last elected, or 0.")
+        .def(
+            "_measures",
             [](Cluster& c) { return to_python(measures_to_value(c.monitor(), c.now())); },
             "The measures of the run so far, as a dictionary.")
         .def(
-            "failovers",
+            "_failovers",
             [](Cluster& c) { return to_python(failovers_to_value(c.monitor().failovers())); },
             "Every loss of an acting leader and its recovery, as dictionaries.")
         .def(
@@ -400,10 +437,11 @@ void bind_cluster(py::module_& m) {
             [](Cluster& c) { return to_python(violations_to_value(c.monitor().violations())); },
             "Every violation of an invariant, as dictionaries.")
         .def(
-            "faults", [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
+            "_faults",
+            [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
             "How often each fault was requested and took effect.")
         .def(
-            "actions_without_effect",
+            "_actions_without_effect",
             [](const Cluster& c) {
                 std::int64_t count = 0;
                 for (std::size_t kind = 0; kind < action_kinds; ++kind) {
@@ -413,9 +451,9 @@ void bind_cluster(py::module_& m) {
             },
             "How many actions have had no effect so far.")
         .def(
-            "traffic", [](const Cluster& c) { return to_python(c.traffic()); },
+            "_traffic", [](const Cluster& c) { return to_python(c.traffic()); },
             "Messages sent, delivered and dropped, by kind and by node.")
-        .def("trace_copy", &trace_copy, "A copy of the trace so far.")
+        .def("_trace_copy", &trace_copy, "A copy of the trace so far.")
         .def_property_readonly("records", &Cluster::records, "Whether trace and history are kept.")
         .def("fingerprint", &Cluster::fingerprint,
              "A 64-bit hash of all state that determines the rest of the run.")
@@ -425,8 +463,8 @@ void bind_cluster(py::module_& m) {
         .def(
             "config", [](const Cluster& c) { return to_python(c.config().to_value()); },
             "The settings for network, nodes, seed and schedule, with defaults filled in.")
-        .def("journal", &journal_list, "The actions applied to the cluster, in order.")
-        .def("replay", &replay, py::arg("journal"), py::arg("last"), py::arg("end_ns"),
+        .def("_journal", &journal_list, "The actions applied to the cluster, in order.")
+        .def("_replay", &replay, py::arg("journal"), py::arg("last"), py::arg("end_ns"),
              py::arg("between") = py::none(),
              "Replays a journal on a fresh cluster. Periodically calls `between`, which may "
              "inspect the cluster or raise an exception to stop the replay.");

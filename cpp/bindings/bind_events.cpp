@@ -124,17 +124,20 @@ py::tuple reduce(Bound e, const Value& fields) {
         py::module_::import("electionlab._core").attr("_restore_event"),
         py::make_tuple(std::same_as<Bound, BoundPending>, numbers,
                        std::string(message_name(*e.description, e.event.message_kind)),
-                       std::string(timer_name(*e.description, e.event.timer)), to_python(fields)));
+                       std::string(timer_name(*e.description, e.event.timer)), to_python(fields),
+                       e.description->about.epoch_word));
 }
 
 // Rebuilds a pickled event. An event looks up the names of its message and timer in its protocol's
 // `Description`, but that protocol may not be loaded in this process. The event therefore gets a
-// minimal `Description` that holds only those two names.
+// minimal `Description` that holds only those two names and the word for an epoch.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
-                         const std::string& timer, const py::object& fields) {
-    static std::map<std::pair<std::string, std::string>, Description> descriptions;
-    Description& names = descriptions[{message, timer}];
+                         const std::string& timer, const py::object& fields,
+                         const std::string& epoch_word) {
+    static std::map<std::tuple<std::string, std::string, std::string>, Description> descriptions;
+    auto& [key, names] = *descriptions.try_emplace({message, timer, epoch_word}).first;
     if (names.timers.empty()) {
+        names.about.epoch_word = std::get<2>(key);
         names.messages.push_back({message, {}});
         names.timers.push_back(timer);
     }
@@ -213,7 +216,10 @@ static void bind_past_event(py::module_& m) {
             "The leader that the node follows after the step, or 0 if it has none.")
         .def_property_readonly(
             "epoch", [](const B& e) { return e.event.view.epoch; },
-            "The node's term (or other epoch) after the step.")
+            "The node's epoch after the step. The protocol's own word works too, such as `term`.")
+        .def_property_readonly(
+            "_epoch_word", [](const B& e) { return e.description->about.epoch_word; },
+            "The protocol's word for an epoch.")
         .def(
             "__eq__", [](const B& a, const B& b) { return same(a, b); }, py::is_operator())
         .def("__hash__", [](const B& e) { return static_cast<py::ssize_t>(hash_of_event(e) >> 1); })

@@ -38,6 +38,15 @@ class ClusterGuard {
             refuse();
         }
 #endif
+        // Python may switch threads during a callback. Another thread may then read the cluster,
+        // but must not change it, because the guards of two threads would not end in reverse order.
+        if (cluster.use == Cluster::Use::between_events &&
+            cluster.user != PyThread_get_thread_ident()) {
+            refuse();
+        }
+        if (use == Cluster::Use::between_events) {
+            cluster.user = PyThread_get_thread_ident();
+        }
         return std::exchange(cluster.use, use);
     }
 

@@ -564,6 +564,7 @@ def when(
     epoch: int | None = None,
     message: str | None = None,
     occurrence: int = 1,
+    every: bool = False,
 ) -> Action:
     """Schedules an action to happen as soon as a condition is met, such as a change of role.
 
@@ -574,7 +575,15 @@ def when(
         epoch: Wait until the node's epoch (its term, in Raft) is at least this.
         message: Wait until the node sends this kind of message, such as ``"VoteReply"``.
         occurrence: Wait until the condition has been met this many times.
+        every: Act every time instead of once; with ``occurrence=3``, every third time. Resuming
+            from a pause then does not count as taking a role. If the action keeps meeting its own
+            condition without any time passing, the run raises a ValueError.
     """
+    if occurrence is None:
+        raise ValueError(
+            "occurrence=None: must be a whole number of at least 1; to act every time, pass "
+            "every=True"
+        )
     condition = {
         k: v
         for k, v in {
@@ -583,6 +592,7 @@ def when(
             "epoch": epoch,
             "message": message,
             "occurrence": occurrence,
+            "every": None if every is False else every,
         }.items()
         if v is not None
     }

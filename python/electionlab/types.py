@@ -8,7 +8,7 @@ from electionlab._core import Event, PendingEvent
 from electionlab.advice.result import Advice
 from electionlab.auditing.result import Audit
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
-from electionlab.cluster.outcomes import LogEntry, Nodes
+from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.conformance.run import Conformance
 from electionlab.logs.roles import RealLeader
 from electionlab.traces.observed import ObservedTrace
@@ -19,6 +19,7 @@ __all__ = [
     "Audit",
     "Conformance",
     "Event",
+    "Failover",
     "Leader",
     "LogEntry",
     "Metrics",

@@ -35,7 +35,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
         "widget = cluster.debug(view='full')\nwidget",
         "print('cluster at', cluster.event_count, cluster.trace.hash ==\n"
         "      cluster.trace.replay().trace.hash, [n.role for n in cluster.nodes.values()],\n"
-        "      [e['do']['action'] for e in cluster.journal() if 'do' in e])",
+        "      [e['do']['action'] for e in cluster._journal() if 'do' in e])",
     )
     with jupyterlab(tmp_path) as address, Watched(browser) as watched:
         page = watched.page
@@ -156,7 +156,7 @@ def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(browser: An
         do(f"[data-node='{other}']", "time out: election")
         expect_role(page, other, ", candidate")
         watched.screenshot("timed-out")
-        journal = [e["do"]["action"] for e in cluster.journal() if "do" in e]
+        journal = [e["do"]["action"] for e in cluster._journal() if "do" in e]
         assert journal == ["drop", "duplicate", "delay", "deliver", "crash", "restart", "pause",
                            "resume", "fire"]  # fmt: skip
 
@@ -202,7 +202,7 @@ def test_a_line_across_links_partitions_the_network_and_branches_are_compared(
         drag(page, top, foot)
         expect_event(page, start + 1)
         assert cuts() == {(a, b) for a in (1, 2, 3) for b in (4, 5)}
-        assert session.cluster.journal()[-1]["do"]["action"] == "partition"
+        assert session.cluster._journal()[-1]["do"]["action"] == "partition"
         watched.screenshot("parted")
         page.focus(".el-log")
         page.keyboard.press("n")  # runs until the majority has elected a leader too
@@ -230,7 +230,7 @@ def test_a_line_across_links_partitions_the_network_and_branches_are_compared(
         drag(page, (between[0] - 10, between[1] + 10), (between[0] + 10, between[1] - 10))
         page.wait_for_selector("[data-key='cut 1 2']", state="attached")
         assert cuts() == {(1, 2)}
-        assert session.cluster.journal()[-1]["do"]["action"] == "cut"
+        assert session.cluster._journal()[-1]["do"]["action"] == "cut"
         page.click("[data-do=heal]")
         page.wait_for_selector("[data-key^=cut]", state="detached")
         page.fill("[aria-label^='groups of the partition']", "1 | 2 3 4 5")
@@ -303,7 +303,7 @@ def test_the_state_of_a_service_is_drawn(browser: Any, name: str) -> None:
         page = watched.page
         expect_text(page, f"[data-held='{part}']", text)
         owners = page.locator(".el-service .el-owner").all_inner_texts()
-        disk = cluster.node_fields(4)["disk"]
+        disk = cluster._node_fields(4)["disk"]
         if "service" in disk:
             sessions = disk["service"]["sessions"]
             assert [f"node {s['client']}" for s in sessions] == page.locator(
@@ -348,7 +348,7 @@ def test_a_counterexample_and_a_python_protocol_can_be_debugged(browser: Any) ->
             expect_event(page, event)
         choose(page, "[data-node='1']", "time out: Hello")
         expect_event(page, 3)
-        assert cluster.journal()[-1]["do"]["action"] == "fire"
+        assert cluster._journal()[-1]["do"]["action"] == "fire"
         assert not watched.errors
 
 

@@ -76,7 +76,7 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         shown = page.inner_text(".el-clock")
         page.click("[data-node='5']")
         play_until(page, "Node 5 crashes.")
-        (crash,) = [e for e in cluster.journal() if "do" in e]
+        (crash,) = [e for e in cluster._journal() if "do" in e]
         assert crash["do"] == {"action": "crash", "node": 5}
         assert f"{crash['at_ns'] / 1e6:.0f} ms" == shown
         expect_role(page, 5, "crashed")

@@ -463,8 +463,9 @@ class Runner {
             }
         }
         if (who.empty()) {
-            const std::string why = cluster_->why_no_leader();
-            return "nobody acts as leader" + (why.empty() ? "" : " (" + why + ")") + "\n";
+            const auto [state, why] = cluster_->explain();
+            return "nobody acts as leader" +
+                   (state == Diagnosis::State::impossible ? " (" + why + ")" : "") + "\n";
         }
         return who + " acts as leader; all live nodes agree: " +
                (cluster_->monitor().agreed() ? "yes" : "no") + "\n";

@@ -21,6 +21,11 @@ struct View {
     Epoch epoch = 0;
 
     [[nodiscard]] constexpr bool leads() const { return role == Role::leader; }
+    /// Whether the node only resumes from a pause, and so carries on with the role that it had.
+    [[nodiscard]] constexpr bool resumes(const View& before) const {
+        return before.role == Role::paused && role != Role::down && before.leader == leader &&
+               before.epoch == epoch;
+    }
 
     EL_FIELDS(View, role, leader, epoch)
 };

@@ -241,6 +241,7 @@ Condition read_condition(const Value& value, const ActionScope& scope, const std
         }
     }
     condition.occurrence = static_cast<int>(in.integer("occurrence", 1, 1, 1'000'000'000));
+    condition.every = in.boolean("every", false);
     in.finish();
     if (condition.message.empty() && !condition.role && condition.epoch == 0) {
         invalid(name, show(value), "needs a 'role', an 'epoch' or a 'message'");
@@ -648,6 +649,9 @@ Value Action::to_value() const {
             }
             if (!condition.message.empty()) {
                 when.emplace_back("message", condition.message);
+            }
+            if (condition.every) {
+                when.emplace_back("every", true);
             }
             add("condition", std::move(when));
             add("do", inner->to_value());

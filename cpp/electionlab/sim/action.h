@@ -96,6 +96,8 @@ struct Condition {
     std::string message{};
     /// How many times the condition must be met before the action is applied.
     int occurrence = 1;
+    /// If true, the count starts again after the action, so that the action is repeated.
+    bool every = false;
 };
 
 struct Action;

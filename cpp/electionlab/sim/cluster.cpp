@@ -23,18 +23,6 @@ NodeId find_node(const Cluster& cluster, const Value& node) {
     return cluster.leader();
 }
 
-std::string why_not_agreed(Cluster& cluster) {
-    const Monitor& monitor = cluster.monitor();
-    if (monitor.agreed() || monitor.acting_leaders() == 0) {
-        return "";
-    }
-    std::vector<View> views;
-    for (NodeId node = 1; node <= cluster.members(); ++node) {
-        views.push_back(cluster.view(node));
-    }
-    return monitor.why_not_agreed(views);
-}
-
 Value measures_to_value(const Monitor& monitor, Instant now) {
     const Measures& m = monitor.measures();
     return Value::Dict{
@@ -69,9 +57,9 @@ Value failovers_to_value(std::span<const Failover> failovers) {
                         {"detection_ms", since(f.lost, f.detected)},
                         {"election_ms",
                          f.detected == Instant::never() ? Value() : since(f.detected, f.elected)},
-                        {"until_elected_ms", since(f.lost, f.elected)},
-                        {"until_followed_ms", since(f.lost, f.followed)},
-                        {"until_agreed_ms", since(f.lost, f.agreed)}});
+                        {"elected_ms", since(f.lost, f.elected)},
+                        {"followed_ms", since(f.lost, f.followed)},
+                        {"agreed_ms", since(f.lost, f.agreed)}});
     }
     return list;
 }

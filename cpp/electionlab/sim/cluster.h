@@ -131,24 +131,19 @@ class Cluster {
     [[nodiscard]] virtual Value options() const = 0;
     [[nodiscard]] virtual Topology topology() const = 0;
     [[nodiscard]] virtual const SimulationConfig& config() const = 0;
-    /// Explains why no leader can be elected in the current state. Returns an empty string if an
-    /// election is possible.
-    [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// Explains why no leader has been elected although an election is possible. For example, too
-    /// many messages may be lost. Returns an empty string if no reason is known.
-    [[nodiscard]] virtual std::string what_hinders() const = 0;
+    [[nodiscard]] virtual Diagnosis explain() const = 0;
+    [[nodiscard]] virtual NodeId new_leader(const NewLeader& wanted) const = 0;
 
     /// What the cluster is currently doing. The Python bindings set this during each call, so that
     /// they can reject unsafe concurrent or reentrant calls.
     enum class Use : std::uint8_t { idle, between_events, inside_event } use = Use::idle;
+    /// The thread that runs a callback, while `use` is `between_events`.
+    unsigned long user = 0;
 };
 
 /// Parses a node number, the name of a service, or 'leader'. Throws `InvalidArgument` if 'leader'
 /// is given while the cluster has no leader.
 NodeId find_node(const Cluster& cluster, const Value& node);
-/// Explains why the members do not all follow one leader, although a node acts as leader. Returns
-/// an empty string if all members agree on the leader, or if there is no leader.
-std::string why_not_agreed(Cluster& cluster);
 /// Converts the measurements of a run, such as the time without a leader, to the dictionary that
 /// Python exposes as `metrics`. A key that holds a time ends in its unit, as in `elapsed_ms`.
 Value measures_to_value(const Monitor& monitor, Instant now);

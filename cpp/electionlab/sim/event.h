@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "electionlab/core/ids.h"
@@ -80,6 +81,28 @@ struct FaultCounts {
     /// waited in the queue and then also took processing time is counted once.
     std::int64_t held_by_load = 0;
     std::int64_t timers_on_drifting_clocks = 0;  ///< timers set on a clock that drifts
+};
+
+/// Says whether a cluster has a leader that can work, and otherwise what is in the way.
+struct Diagnosis {
+    enum class State : std::uint8_t {
+        agreed,      ///< a node leads, and every live member follows it
+        disputed,    ///< a node leads, but the members do not all follow it
+        cut_off,     ///< a node leads, but cannot reach the nodes that it needs
+        no_leader,   ///< no node leads, although an election is possible
+        impossible,  ///< no node leads, and none can be elected
+    };
+    State state = State::agreed;
+    std::string reason{};  ///< empty if the state is `agreed`, or if no reason is known
+};
+
+/// Describes the new leader that a run waits for.
+struct NewLeader {
+    std::int64_t after_step = 0;  ///< it must be elected in a later step than this one
+    /// Whether every live member that has a two-way link to it must follow it.
+    bool agreed = false;
+    /// The previous leader. It does not count if it elects itself again in a minority.
+    NodeId previous = no_node;
 };
 
 }  // namespace electionlab

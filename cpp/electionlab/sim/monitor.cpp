@@ -34,6 +34,7 @@ void Monitor::reset(NodeId members, Checks checks, const Quorums* quorums) {
     last_contested_epoch_ = 0;
     forgotten_ = std::numeric_limits<Epoch>::min();
     failures_open_ = 0;
+    candidacies_before_loss_ = 0;
     last_fault_ = {};
     agreed_since_ = {};
     fault_since_change_ = false;
@@ -288,6 +289,9 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
                                std::int64_t step) {
     check_election_safety(node, after, now, step);
     ++measures_.leaderships;
+    if (!after.resumes(before)) {
+        member_info_[node].elected_in = step;
+    }
     measures_.first_leader = std::min(measures_.first_leader, now);
     if (before.role != Role::paused) {
         measures_.false_elections +=
@@ -356,6 +360,7 @@ void Monitor::note_loss(NodeId node, const View& after, Instant now) {
     failover.leader = node;
     failover.by_fault = !live(after);
     failures_open_ += failover.by_fault ? 1 : 0;
+    candidacies_before_loss_ = measures_.candidacies - candidates_;
     if (candidates_ > 0) {
         failover.detected = now;
     }

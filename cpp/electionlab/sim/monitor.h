@@ -180,6 +180,17 @@ class Monitor {
         return agreed_ ? std::optional(std::max(Duration{}, agreed_since_ - last_fault_))
                        : std::nullopt;
     }
+    /// The step in which a member was last elected, or 0. Resuming from a pause is no election.
+    [[nodiscard]] std::int64_t elected_in(NodeId node) const {
+        return member_info_[node].elected_in;
+    }
+    /// Called when the initial leader of a warm start has started. It was elected before the run.
+    void on_warm_start(NodeId leader) { member_info_[leader].elected_in = 0; }
+    /// The number of candidacies since the cluster last lost its leader, including those that were
+    /// under way then.
+    [[nodiscard]] std::int64_t candidacies_since_loss() const {
+        return measures_.candidacies - candidacies_before_loss_;
+    }
     /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
     [[nodiscard]] NodeId leader(std::span<const View> views) const;
 
@@ -201,6 +212,7 @@ class Monitor {
         /// False while the member is still waiting to start. It becomes true when the member
         /// starts, and also if the member crashes or is paused before its start.
         bool has_begun = false;
+        std::int64_t elected_in = 0;
     };
 
     void add_time(Instant now);
@@ -261,6 +273,7 @@ class Monitor {
     Epoch forgotten_ = 0;
     // The number of leader crashes and pauses since all live members last followed one leader.
     std::int64_t failures_open_ = 0;
+    std::int64_t candidacies_before_loss_ = 0;
     Instant last_fault_;
     Instant agreed_since_;
     bool fault_since_change_ = false;

@@ -468,6 +468,26 @@ Action SimulationCore::draw_plan_action(Plan& plan, int number) {
     return action;
 }
 
+// Counts that `node` has met the trigger's condition, and schedules the action if it is due.
+EL_SMALL void SimulationCore::count_occurrence(Trigger& trigger, NodeId node) {
+    if (--trigger.left > 0) {
+        return;
+    }
+    if (const Condition& condition = trigger.when->condition; condition.every) {
+        trigger.left = condition.occurrence;
+        trigger.firings = std::exchange(trigger.fired_at, now_) == now_ ? trigger.firings + 1 : 1;
+        // The limit leaves room for all pairs of nodes to exchange messages within one instant.
+        if (trigger.firings > 1000 + std::int64_t{20} * actors_ * actors_) {
+            invalid("every", "True",
+                    "the action of `when` keeps meeting its own condition at " +
+                        show(now_.to_ms()) +
+                        " ms, so time stands still; let some time pass, for example with a "
+                        "restart_after_ms above 0");
+        }
+    }
+    schedule(now_, trigger.when->inner, node);
+}
+
 void SimulationCore::match_triggers(NodeId node, const View& before, const View& after) {
     for (Trigger& trigger : triggers_) {
         const Condition& c = trigger.when->condition;
@@ -477,8 +497,10 @@ void SimulationCore::match_triggers(NodeId node, const View& before, const View&
             (c.role && c.epoch > 0 && after.role == *c.role && before.epoch < c.epoch);
         const bool fits = entered && trigger.message_kind < 0 && trigger.left > 0 &&
                           is_meant(c, node) && after.epoch >= c.epoch;
-        if (fits && --trigger.left == 0) {
-            schedule(now_, trigger.when->inner, node);
+        // If resuming counted, a trigger that pauses every leader would pause the first forever.
+        const bool only_resumes = c.every && after.resumes(before);
+        if (fits && !only_resumes) {
+            count_occurrence(trigger, node);
         }
     }
 }
@@ -487,8 +509,8 @@ void SimulationCore::match_message_triggers(NodeId node, std::size_t kind) {
     for (Trigger& trigger : triggers_) {
         const Condition& c = trigger.when->condition;
         if (trigger.message_kind == static_cast<int>(kind) && trigger.left > 0 &&
-            is_meant(c, node) && --trigger.left == 0) {
-            schedule(now_, trigger.when->inner, node);
+            is_meant(c, node)) {
+            count_occurrence(trigger, node);
         }
     }
 }

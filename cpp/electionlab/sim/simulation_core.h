@@ -123,6 +123,8 @@ class Environment {
         std::shared_ptr<const Action> when;
         int left = 1;
         int message_kind = -1;
+        Instant fired_at{};
+        std::int64_t firings = 0;  // how often it has fired at the instant `fired_at`
     };
     struct Plan {
         FaultPlan plan;
@@ -296,6 +298,7 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
         return condition.node == no_node || condition.node == node ||
                (condition.node == placeholder(Target::leader) && leader() == node);
     }
+    void count_occurrence(Trigger& trigger, NodeId node);
     void match_triggers(NodeId node, const View& before, const View& after);
     void match_message_triggers(NodeId node, std::size_t kind);
 

@@ -1,5 +1,5 @@
-// Explains why a cluster has no leader. An election may be impossible, for example without a
-// quorum, or merely unlikely to succeed.
+// Says who leads a cluster, or explains why nobody does. An election may be impossible, for example
+// without a quorum, or merely unlikely to succeed.
 
 #include <algorithm>
 #include <cmath>
@@ -109,7 +109,7 @@ bool Simulation::linked(NodeId a, NodeId b) const {
     return a == b || (open(a, b) && open(b, a));
 }
 
-std::string Simulation::why_no_leader() const {
+EL_SMALL std::string Simulation::why_no_leader() const {
     NodeId waiting = 0;  // the number of members that have not started yet
     NodeId paused = 0;
     for (NodeId node = 1; node <= members_; ++node) {
@@ -161,7 +161,7 @@ std::string Simulation::why_no_leader() const {
            ", and no node can talk to " + (services.empty() ? "a quorum" : "the service");
 }
 
-std::optional<Duration> Simulation::median_round_trip() const {
+EL_SMALL std::optional<Duration> Simulation::median_round_trip() const {
     const auto trip = [&](NodeId a, NodeId b) {
         Duration sum = median(network_.link(a, b).delay) + median(network_.link(b, a).delay);
         for (const NodeId node : {a, b}) {
@@ -208,7 +208,7 @@ std::optional<Duration> Simulation::median_round_trip() const {
     return shortest;
 }
 
-std::string Simulation::what_hinders() const {
+EL_SMALL std::string Simulation::what_hinders() const {
     const std::optional<Duration> trip = median_round_trip();
     const Value options = protocol_->options_to_value(options_.get());
     const auto* const named = options.get_if<Value::Dict>();
@@ -230,7 +230,7 @@ std::string Simulation::what_hinders() const {
         return std::to_string(100 * counts_.lost / messages_sent()) +
                " % of all messages were lost";
     }
-    const auto candidacies = monitor_.measures().candidacies;
+    const auto candidacies = monitor_.candidacies_since_loss();
     // If the protocol does not elect by a quorum, one missing node or cut link may block it. This
     // is not true of every protocol, so report the fault only as a likely cause.
     if (!quorums_->members_vote()) {
@@ -245,10 +245,107 @@ std::string Simulation::what_hinders() const {
             return "";
         }
     }
+    for (NodeId node = 1; candidacies == 0 && node <= members_; ++node) {
+        const NodeId followed = is_up(view(node)) ? view(node).leader : no_node;
+        if (followed != no_node && followed <= members_ && is_up(view(followed))) {
+            return "no node has run for election yet; node " + std::to_string(node) +
+                   " still follows node " + std::to_string(followed) +
+                   ", which is up but does not lead";
+        }
+    }
     return candidacies == 0 ? "no node has run for election yet"
            : candidacies == 1
-               ? "a node ran for election once, and did not win"
+               ? "a node ran for election once, and has not won"
                : "nodes ran for election " + std::to_string(candidacies) + " times, and nobody won";
+}
+
+bool Simulation::is_in_minority(NodeId node) const {
+    if (!network_.may_be_partitioned()) {
+        return false;
+    }
+    NodeId reached = 0;
+    for (NodeId other = 1; other <= members_; ++other) {
+        reached += is_up(view(other)) && linked(node, other) ? 1 : 0;
+    }
+    return 2 * reached < monitor_.live_members() || (reached == 1 && monitor_.live_members() > 1);
+}
+
+EL_SMALL std::string Simulation::out_of_reach(NodeId leader) const {
+    if (quorums_->kind() == QuorumKind::none) {
+        return is_in_minority(leader) ? "most of the other live nodes" : "";
+    }
+    const auto reaches = [&](NodeId node) {
+        return node <= actors_ && is_up(view(node)) && linked(leader, node);
+    };
+    return quorums_->has_quorum(reaches, monitor_.configuration()) ? ""
+           : std::ranges::all_of(needed_services(), reaches)       ? "a quorum"
+                                                                   : "the service";
+}
+
+EL_SMALL Diagnosis Simulation::explain() const {
+    using State = Diagnosis::State;
+    if (monitor_.acting_leaders() == 0) {
+        if (std::string why = why_no_leader(); !why.empty()) {
+            return {State::impossible, std::move(why)};
+        }
+        return {State::no_leader, step_ == 0 ? "no node has started yet" : what_hinders()};
+    }
+    Diagnosis found;
+    if (!monitor_.agreed()) {
+        found = {State::disputed, monitor_.why_not_agreed(views())};
+    }
+    // Name one leader that is cut off, preferably the one that `leader()` returns.
+    NodeId cut_off = no_node;
+    std::string what;
+    for (const NodeId node : monitor_.acting()) {
+        if (cut_off == no_node || node == leader()) {
+            if (std::string needed = out_of_reach(node); !needed.empty()) {
+                cut_off = node;
+                what = std::move(needed);
+            }
+        }
+    }
+    if (cut_off != no_node) {
+        found.reason += (found.reason.empty() ? "node " : ", and node ") + std::to_string(cut_off) +
+                        " cannot reach " + what;
+        found.state = cut_off == leader() ? State::cut_off : found.state;
+    }
+    return found;
+}
+
+bool Simulation::is_followed_where_linked(NodeId leader) const {
+    if (monitor_.agreed() || !network_.may_be_partitioned()) {
+        return monitor_.agreed();
+    }
+    const Configuration& configuration = monitor_.configuration();
+    for (NodeId node = 1; node <= members_; ++node) {
+        const Slot& slot = slots_[node - 1];
+        const bool holds_out =
+            is_up(view(node)) ? view(node).leader != leader : !slot.started && !slot.paused;
+        if (holds_out && (configuration.empty() || configuration.has_member(node)) &&
+            linked(leader, node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+NodeId Simulation::new_leader(const NewLeader& wanted) const {
+    NodeId found = no_node;
+    for (const NodeId node : monitor_.acting()) {
+        if (monitor_.elected_in(node) <= wanted.after_step ||
+            (found != no_node && view(node).epoch < view(found).epoch)) {
+            continue;
+        }
+        // Late votes can elect a node in an epoch that another leader has already superseded.
+        const bool is_superseded =
+            description_->about.epochs && view(node).epoch < view(leader()).epoch;
+        if (!is_superseded && !(node == wanted.previous && is_in_minority(node)) &&
+            (!wanted.agreed || is_followed_where_linked(node))) {
+            found = node;
+        }
+    }
+    return found;
 }
 
 }  // namespace electionlab

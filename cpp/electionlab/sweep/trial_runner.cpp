@@ -179,20 +179,22 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.elected_ms[row] = stage(&Failover::elected, after.first_leader);
     table.followed_ms[row] = stage(&Failover::followed, Instant::never());
     table.agreed_ms[row] = stage(&Failover::agreed, after.first_agreement);
-    table.ended_ms[row] = baseline_.measured ? (simulation_.now() - baseline_.from).to_ms() : none;
+    table.elapsed_ms[row] =
+        baseline_.measured ? (simulation_.now() - baseline_.from).to_ms() : none;
     table.no_leader_ms[row] = lasted(&Measures::no_leader);
     table.no_majority_leader_ms[row] = lasted(&Measures::no_majority_leader);
     table.no_agreed_leader_ms[row] = lasted(&Measures::no_agreed_leader);
     table.no_connected_leader_ms[row] = lasted(&Measures::no_connected_leader);
     table.split_brain_ms[row] = lasted(&Measures::split_brain);
     table.candidacies[row] = after.candidacies - before.candidacies;
-    table.rounds[row] = after.epochs_with_candidates - before.epochs_with_candidates;
+    table.epochs_with_candidates[row] =
+        after.epochs_with_candidates - before.epochs_with_candidates;
     table.split_votes[row] = after.split_votes - before.split_votes;
     table.leaderships[row] = after.leaderships - before.leaderships;
     table.leader_changes[row] = after.leader_changes - before.leader_changes;
     table.false_elections[row] = after.false_elections - before.false_elections;
     table.messages[row] = simulation_.messages_sent() - baseline_.sent;
-    table.events[row] = simulation_.steps();
+    table.event_count[row] = simulation_.steps();
     table.measured[row] = baseline_.measured ? 1 : 0;
     table.censored[row] = found || experiment_->until == Until::horizon ? 0 : 1;
     table.violated[row] = monitor.violations().empty() ? 0 : 1;

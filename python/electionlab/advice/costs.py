@@ -309,7 +309,7 @@ class Costs:
         )
         runs = self._run(stall, trials, network=self._calm)
         if self.family == "etcd":
-            return np.asarray((runs["rounds"] > 0) | (runs["censored"] > 0))
+            return np.asarray((runs["epochs_with_candidates"] > 0) | (runs["censored"] > 0))
         # The simulator counts a new leadership when a paused leader resumes. The leader has not
         # changed, so ignore that leadership.
         resumed = int(stalls.kind == "pause")

@@ -60,9 +60,9 @@ def state_of(cluster: Cluster) -> CheckedState:
     """Converts a cluster to the `CheckedState` that the checker's predicates receive."""
     actors = range(1, cluster.actors + 1)
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
-    # Read the nodes with `node_fields` instead of `node`, because `node_fields` returns plain data
+    # Read the nodes with `_node_fields` instead of `node`, because it returns plain data
     # even for a protocol written in Python.
-    every = [cluster.node_fields(number) for number in actors]
+    every = [cluster._node_fields(number) for number in actors]
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
         for node in every

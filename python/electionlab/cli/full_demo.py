@@ -139,8 +139,8 @@ def _failover(cluster: Cluster) -> str:
     last = next(f for f in reversed(cluster.metrics["failovers"]) if f["by_fault"])
     stages = {
         "detection_ms": "until a node ran for election",
-        "until_elected_ms": f"until node {last['successor']} became leader",
-        "until_agreed_ms": "until every live node followed the same leader",
+        "elected_ms": f"until node {last['successor']} became leader",
+        "agreed_ms": "until every live node followed the same leader",
     }
     took = [
         f"{last[k]:.1f} ms {description}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import os
 import secrets
+import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
@@ -12,10 +13,25 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 from electionlab import _core, actions
 from electionlab._core import Event, PendingEvent
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import end_of_span, milliseconds, truth, whole_number
+from electionlab._util.validation import (
+    end_of_span,
+    milliseconds,
+    truth,
+    user_stacklevel,
+    whole_number,
+)
 from electionlab.actions import Action, NodeLike
 from electionlab.cluster.interventions import Interventions
-from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, Nodes, NoLeader
+from electionlab.cluster.outcomes import (
+    Failover,
+    Failovers,
+    Leader,
+    LogEntry,
+    Metrics,
+    Node,
+    Nodes,
+    NoLeader,
+)
 from electionlab.model.network import Machine, Network, Resource, plain
 from electionlab.model.user_protocol import UserProtocol, by_field
 from electionlab.protocols.catalog import (
@@ -33,15 +49,6 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
     from electionlab.debugger.widget import Debugger
-
-# The methods that `Cluster` inherits from the C++ engine for internal use. `Cluster.__dir__` hides
-# them from users.
-_ENGINE_METHODS = {
-    "actions_without_effect",
-    "failovers", "faults", "forked", "journal", "leader_id", "measures", "node_fields", "now_ns",
-    "peek_trace", "pending_events", "python_state", "replay", "run_engine", "settle_step",
-    "start_trial", "trace_copy", "traffic",
-}  # fmt: skip
 
 #: The default limit on the number of events in a run.
 DEFAULT_MAX_EVENTS = 10_000_000
@@ -143,6 +150,9 @@ class Cluster(Interventions, _core.Cluster):
         >>> cluster.run_until_leader()
         Leader(node=5, epoch=1, at_ms=194...)
     """
+
+    # The number of the event in which `act` was last called, unless the cluster has run since.
+    _last_action: int | None = None
 
     def __init__(
         self,
@@ -249,6 +259,10 @@ class Cluster(Interventions, _core.Cluster):
                 return True
             return self._run(end, max_events, stop, lambda _: bool(condition(self)))
         if isinstance(until, Mapping):
+            if {"occurrence", "every"} & until.keys():
+                raise ValueError(
+                    f"until={until!r}: may have only 'node', 'role', 'epoch' and 'message'"
+                )
             return self._run(end, max_events, stop, None, dict(until))
         if until is None:
             return self._run(end, max_events, stop, None)
@@ -276,6 +290,7 @@ class Cluster(Interventions, _core.Cluster):
         stop: str,
         watch: Callable[[Event], bool] | None,
         condition: dict[str, Any] | None = None,
+        new_leader: tuple[int, bool, int] | None = None,
     ) -> bool:
         max_events = min(whole_number("max_events", max_events, 0), 2**63 - 1)
         if not isinstance(stop, str):
@@ -287,7 +302,12 @@ class Cluster(Interventions, _core.Cluster):
                 self._notify(event)
                 return inner(event) if inner is not None else False
 
-        return self.run_engine(until_ms, max_events, stop, watch, self._in_python, condition)
+        try:
+            return self._run_engine(
+                until_ms, max_events, stop, watch, self._in_python, condition, new_leader
+            )
+        finally:
+            self._last_action = None
 
     def settle(self, *, max_events: int = 100_000) -> int:
         """Delivers all messages in flight, and all replies to them, without advancing time.
@@ -306,7 +326,7 @@ class Cluster(Interventions, _core.Cluster):
             RuntimeError: The cluster has not settled after ``max_events``.
         """
         for events in range(whole_number("max_events", max_events, 1)):
-            event = self.settle_step()
+            event = self._settle_step()
             if event is None:
                 return events
             if self._observers:
@@ -322,7 +342,10 @@ class Cluster(Interventions, _core.Cluster):
         agreed: bool = False,
         max_events: int = DEFAULT_MAX_EVENTS,
     ) -> Leader | NoLeader:
-        """Runs until a node acts as leader.
+        """Runs until a node acts as leader. If one already does, it returns at once.
+
+        An isolated leader keeps acting, and so does one that has only been asked to hand over. To
+        wait for its successor, use `run_until_new_leader`.
 
         Args:
             within_ms: The maximum simulated time from now.
@@ -333,21 +356,119 @@ class Cluster(Interventions, _core.Cluster):
         Returns:
             A `Leader`, or a `NoLeader` that explains why there is no leader or no agreement. A
             `NoLeader` counts as false in an ``if`` statement.
+
+        Warns:
+            UserWarning: It returns at once, with a leader that is cut off from its quorum or its
+                service. ``within_ms=0`` asks for the current leader, and never warns.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
         before = self.event_count
         if self._run(end_of_span("within_ms", within_ms, self.now), max_events, stop, None):
-            node = self.leader_id
-            return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
+            if self.event_count == before and within_ms and self._explain()[0] == "cut_off":
+                warnings.warn(
+                    f"run_until_leader returned at once: {self.explain()}. To wait for its "
+                    "successor, use run_until_new_leader",
+                    stacklevel=user_stacklevel(),
+                )
+            return self._as_leader(self.leader)
         ran_out = self.event_count - before >= max_events
         within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
-        if self.leader_id:
-            reason = f"no agreement on node {self.leader_id} within {within}: {self.why_not_agreed}"
-        else:
-            hint = "" if ran_out else self.what_hinders
-            reason = f"no leader within {within}" + (f": {hint}" if hint else "")
-            reason = self.why_no_leader or reason
+        state, reason = self._explain()
+        if self.leader is not None:
+            reason = f"no agreement on node {self.leader} within {within}: {reason}"
+        elif state != "impossible":
+            reason = f"no leader within {within}" + (f": {reason}" if reason else "")
         return NoLeader(reason, self.now)
+
+    def run_until_new_leader(
+        self,
+        within_ms: float = 60_000.0,
+        *,
+        agreed: bool = False,
+        max_events: int = DEFAULT_MAX_EVENTS,
+    ) -> Leader | NoLeader:
+        """Runs until the next leader is elected, whether or not the old one still acts.
+
+        Call it right after a fault or a request to hand over. If your last action has itself
+        elected a node, as restarting Bully's highest node does, it returns that node.
+
+        The old leader counts if it wins another election, unless it does so in a minority. A leader
+        that only resumes from a pause does not count, and neither does ``initial_leader``.
+
+        Args:
+            within_ms: The maximum simulated time from now.
+            agreed: Also wait until every live node that has a two-way link to the new leader
+                follows it. An isolated old leader may still act then, so the attribute `agreed` may
+                still be False.
+            max_events: The maximum number of events.
+
+        Returns:
+            A `Leader`, or a `NoLeader` that explains why there is no new leader or no agreement.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+            >>> old = cluster.run_until_leader(agreed=True)
+            >>> _ = cluster.isolate(old.node)
+            >>> cluster.run_until_new_leader()
+            Leader(node=3, epoch=2, at_ms=402...)
+        """
+        agreed, end = truth("agreed", agreed), end_of_span("within_ms", within_ms, self.now)
+        whole_number("max_events", max_events, 0)
+        before = self.event_count
+        after = before - 1 if self._last_action == before else before
+        wanted = (after, agreed, self._leader_id)
+        if self._new_leader_id(wanted) or self._run(end, max_events, "never", None, None, wanted):
+            self._last_action = None
+            return self._as_leader(self._new_leader_id(wanted))
+        ran_out = self.event_count - before >= max_events
+        within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
+        if not (elected := self._new_leader_id((after, False, wanted[2]))):
+            return NoLeader(f"no new leader within {within}: {self.explain()}", self.now)
+        leader = self._as_leader(elected).node
+        others = [
+            str(node.node)
+            for node in self.nodes.values()
+            if node.kind == "member"
+            and node.role not in ("down", "paused")
+            and node.leader != leader
+        ]
+        why = f"it is not followed by node {', '.join(others)}" if others else self._explain()[1]
+        return NoLeader(f"no agreement on node {leader} within {within}: {why}", self.now)
+
+    def _as_leader(self, node: Any) -> Leader:
+        return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
+
+    def explain(self) -> str:
+        """Says in one sentence who leads, or why there is no leader or no agreement.
+
+        If an election is possible but has not succeeded, it names the most likely cause, such as
+        slow links, lost messages or split votes. It also mentions a violated invariant.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+            >>> _ = cluster.run_until_leader(agreed=True)
+            >>> cluster.explain()
+            'node 5 is the leader (term 1), and every live node follows it'
+        """
+        state, text = self._explain()
+        if self.leader is not None:
+            leader = self._as_leader(self.leader)
+            epoch = f" ({leader.epoch_word} {leader.epoch})" if leader.epoch else ""
+            # A machine that is not in the leader's configuration need not follow it.
+            live = (n for n in self.nodes.values() if n.role not in ("down", "paused", "service"))
+            who = "node" if all(node.leader == leader for node in live) else "member"
+            rest = f"and every live {who} follows it" if state == "agreed" else f"but {text}"
+            text = f"node {leader.node} is the leader{epoch}, {rest}"
+        elif state != "impossible":
+            lost = "".join(
+                f" since node {last.leader} was lost at {last.lost_ms:.1f} ms"
+                for last in self.failovers[-1:]
+            )
+            text = f"there has been no leader{lost}" + (f": {text}" if text else "")
+        broken = dict.fromkeys(violation["invariant"] for violation in self.violations)
+        return text + (f"; the run has violated {', '.join(broken)}" if broken else "")
 
     @property
     def leader(self) -> int | None:
@@ -355,7 +476,7 @@ class Cluster(Interventions, _core.Cluster):
 
         If several nodes act as leader, this is the one with the highest epoch.
         """
-        return self.leader_id or None
+        return self._leader_id or None
 
     # --- actions ----------------------------------------------------------------------------------
 
@@ -370,6 +491,7 @@ class Cluster(Interventions, _core.Cluster):
                 exist. The cluster is left unchanged.
         """
         event = _core.Cluster.act(self, _checked_action(action))
+        self._last_action = self.event_count
         if self._observers:
             self._notify(event)
         return event
@@ -379,9 +501,9 @@ class Cluster(Interventions, _core.Cluster):
     def fork(self) -> Self:
         """Returns an independent copy of the cluster, with the same history.
 
-        Callbacks that were registered with `observe` are not copied.
+        Callbacks that were registered with `observe` or `on_leader_change` are not copied.
         """
-        copy: Self = self.forked()
+        copy: Self = self._forked()
         copy.__dict__.update(self.__dict__)
         copy._observers = []
         copy.__dict__.pop("step", None)
@@ -389,7 +511,7 @@ class Cluster(Interventions, _core.Cluster):
 
     def _own_attributes(self) -> dict[str, Any]:
         """Returns the attributes that a subclass or a user has added to this object."""
-        made_here = ("protocol", "seed", "_observers", "step")
+        made_here = ("protocol", "seed", "_observers", "_last_action", "step")
         return {k: v for k, v in self.__dict__.items() if k not in made_here}
 
     def __copy__(self) -> Self:
@@ -419,6 +541,7 @@ class Cluster(Interventions, _core.Cluster):
             ValueError: The run has no such event, or is not recorded.
         """
         super().seek(whole_number("event", event, 0, self.last_event))
+        self._last_action = None
 
     def peek(self, action: Mapping[str, Any] | PendingEvent | None = None) -> list[str]:
         """Previews the next event without changing the cluster.
@@ -443,7 +566,7 @@ class Cluster(Interventions, _core.Cluster):
                 action = None
             else:
                 raise ValueError(f"action={action!r}: must wait its turn")
-        trace = self.peek_trace(None if action is None else _checked_action(action))
+        trace = self._peek_trace(None if action is None else _checked_action(action))
         return [trace.line(row) for row in range(len(trace))]
 
     def _recipe(self) -> dict[str, Any]:
@@ -458,9 +581,9 @@ class Cluster(Interventions, _core.Cluster):
                 **({"library": os.path.basename(library)} if library else {}),
             },
             "config": self.config,
-            "journal": [e for e in self.journal() if e["after"] <= self.event_count],
+            "journal": [e for e in self._journal() if e["after"] <= self.event_count],
             "events": self.event_count,
-            "end_ns": self.now_ns,
+            "end_ns": self._now_ns,
         }
 
     @classmethod
@@ -501,7 +624,7 @@ class Cluster(Interventions, _core.Cluster):
             )
         cluster = cls.__new__(cls)
         cluster._start(protocol, dict(recipe["config"]), True)
-        cluster.replay(
+        cluster._replay(
             list(recipe["journal"]), recipe["events"], recipe["end_ns"],
             None if watch is None else lambda: watch(cluster),
         )  # fmt: skip
@@ -530,7 +653,7 @@ class Cluster(Interventions, _core.Cluster):
     @property
     def pending(self) -> list[PendingEvent]:
         """All events that could happen next, with the earliest first."""
-        found: list[PendingEvent] = self.pending_events()
+        found: list[PendingEvent] = self._pending_events()
         return found
 
     def node(self, node: NodeLike) -> Node:
@@ -544,9 +667,9 @@ class Cluster(Interventions, _core.Cluster):
         """
         if not isinstance(node, str):
             node = whole_number("node", node, 1, self.actors)
-        fields = self.node_fields(node)
+        fields = self._node_fields(node)
         if self._in_python:
-            state = self.python_state(node)
+            state = self._python_state(node)
             fields |= {part: by_field(value) for part, value in state.items()}
         if fields["log"] is not None:
             fields["log"] = [LogEntry(**entry) for entry in fields["log"]]
@@ -588,7 +711,7 @@ class Cluster(Interventions, _core.Cluster):
             ],
             "object": self.protocol,
         }
-        return Trace(self.trace_copy(), self._recipe(), about)
+        return Trace(self._trace_copy(), self._recipe(), about)
 
     @property
     def metrics(self) -> Metrics:
@@ -598,9 +721,14 @@ class Cluster(Interventions, _core.Cluster):
         """
         return Metrics(
             {"seed": self.seed}
-            | self.measures()
-            | {"messages": self.traffic(), "failovers": self.failovers()}
+            | self._measures()
+            | {"messages": self._traffic(), "failovers": Failovers(self._failovers())}
         )
+
+    @property
+    def failovers(self) -> list[Failover]:
+        """A `Failover` for each time that the cluster lost its only acting leader."""
+        return Failovers(Failover(**fields) for fields in self._failovers())
 
     @property
     def resource(self) -> Metrics | None:
@@ -627,7 +755,7 @@ class Cluster(Interventions, _core.Cluster):
 
         The report also includes the run's seed.
         """
-        return Metrics({"seed": self.seed} | self.faults())
+        return Metrics({"seed": self.seed} | self._faults())
 
     def observe(self, observer: Callable[[Event], Any]) -> Callable[[], None]:
         """Registers a callback that is called after every event, including your own actions.
@@ -654,13 +782,37 @@ class Cluster(Interventions, _core.Cluster):
 
         return end
 
+    def on_leader_change(self, callback: Callable[[Leader], Any]) -> Callable[[], None]:
+        """Registers a callback that is called with the `Leader` whenever a node is elected.
+
+        A node that is elected again counts. Losing a leader, resuming from a pause and the start of
+        ``initial_leader`` do not. The callback may act on the cluster, as with `observe`.
+
+        Returns:
+            A function that removes the callback.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+            >>> remove = cluster.on_leader_change(print)
+            >>> _ = cluster.run_for(1000)
+            Leader(node=5, epoch=1, at_ms=194...)
+        """
+        if not callable(callback):
+            raise ValueError(f"callback={callback!r}: must be a function of the new leader")
+        word = epoch_word(self.protocol.name)
+
+        def observer(event: Event) -> None:
+            # Ask the event and not the cluster, because an earlier callback may have crashed the
+            # leader already.
+            if event.role == "leader" and self._elected_in(event.node) == event.step:
+                callback(Leader(event.node, event.epoch, event.at_ms, word))
+
+        return self.observe(observer)
+
     def _notify(self, event: Event) -> None:
         for observer in list(self._observers):
             observer(event)
-
-    def __dir__(self) -> list[str]:
-        """Lists the attributes, without the engine's internal methods."""
-        return [name for name in super().__dir__() if name not in _ENGINE_METHODS]
 
     def __repr__(self) -> str:
         leader = f"leader={self.leader}" if self.leader else "no leader"

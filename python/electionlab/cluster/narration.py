@@ -118,7 +118,7 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
 
     Returns:
         A dict with the keys leader and epoch (both None if no node acts as leader), acting_leaders,
-        agreed, views (whom each live node follows), why_no_leader, violations and at_ms.
+        agreed, views (whom each live node follows), explanation, violations and at_ms.
     """
     leader = cluster.leader
     return {
@@ -129,7 +129,7 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
         "views": {
             node.node: node.leader or None for node in cluster.nodes.values() if node.role != "down"
         },
-        "why_no_leader": cluster.why_no_leader or None,
+        "explanation": cluster.explain(),
         "violations": cluster.violations,
         "at_ms": cluster.now,
     }
@@ -145,9 +145,11 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
     word = epoch_word(cluster.protocol.name)
+    state, why = cluster._explain()
     if leader is None:
-        why = outcome["why_no_leader"]
-        lines = [f"No leader at {cluster.now:.3f} ms" + (f": {why}" if why else "")]
+        lines = [
+            f"No leader at {cluster.now:.3f} ms" + (f": {why}" if state == "impossible" else "")
+        ]
     elif outcome["acting_leaders"] > 1:
         lines = [
             f"Split brain at {cluster.now:.3f} ms: {outcome['acting_leaders']} nodes act as leader"
@@ -158,7 +160,7 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     if outcome["agreed"]:
         lines.append("Every live node follows it.")
     elif set(outcome["views"].values()) == {leader}:
-        lines.append(f"Every live node follows it, but {cluster.why_not_agreed}.")
+        lines.append(f"Every live node follows it, but {why}.")
     else:
         views = ", ".join(f"{n} follows {v or 'nobody'}" for n, v in outcome["views"].items())
         lines.append(f"Live nodes do not all agree: {views}")
@@ -186,11 +188,14 @@ def measure_lines(cluster: Cluster) -> list[str]:
         f"split brain for {metrics['split_brain_ms']:.3f} ms",
     ]
     for failover in metrics["failovers"]:
-        names = ("detection_ms", "until_elected_ms", "until_agreed_ms")
+        names = {
+            "detection_ms": "detection",
+            "elected_ms": "until elected",
+            "agreed_ms": "until agreed",
+        }
         values = ", ".join(
-            f"{name.removesuffix('_ms').replace('_', ' ')} "
-            + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else "never")
-            for name in names
+            f"{words} " + (f"{failover[name]:.3f} ms" if _is_number(failover[name]) else "never")
+            for name, words in names.items()
         )
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")
     for kind, count in report["actions"].items():

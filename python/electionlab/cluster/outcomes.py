@@ -7,6 +7,7 @@ import html
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
+from electionlab._core import Event
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, meant
 
@@ -21,6 +22,15 @@ def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str]
         return AttributeError(f"{start}: this protocol has no {name}s; use .{epoch_word}")
     known = dict.fromkeys(n for n in (*dir(owner), epoch_word, *more) if not n.startswith("_"))
     return AttributeError(f"{start}: {meant(name, known, 'it has')}")
+
+
+def _event_attribute(event: Event, name: str) -> int:
+    if name == event._epoch_word:
+        return event.epoch
+    raise _no_attribute(event, name, event._epoch_word)
+
+
+Event.__getattr__ = _event_attribute  # type: ignore[attr-defined]
 
 
 @explained
@@ -233,6 +243,50 @@ class Nodes(Mapping[Any, Node]):
 
         body = "".join(line("td", row) for row in rows[1:])
         return f"<table>{line('th', rows[0])}{body}</table>{note}"
+
+
+@explained
+@dataclasses.dataclass(frozen=True)
+class Failover:
+    """The loss of a cluster's only acting leader, and the recovery from it.
+
+    The durations have the same names as the columns of a sweep. They are None until their stage is
+    reached. docs/reference/measures.md defines them.
+
+    Attributes:
+        lost_ms: When the leader stopped acting, in ms since the start.
+        leader: The leader that was lost.
+        by_fault: True if it crashed or was paused, and False if it stepped down.
+        successor: The next leader, or None if there is none yet.
+        detection_ms: The time from the loss until a node ran for election.
+        election_ms: The time from the detection until a node acted as leader.
+        elected_ms: The time from the loss until a node acted as leader.
+        followed_ms: The time from the loss until a quorum followed one leader.
+        agreed_ms: The time from the loss until every live node followed one leader.
+    """
+
+    lost_ms: float
+    leader: int
+    by_fault: bool
+    successor: int | None
+    detection_ms: float | None
+    election_ms: float | None
+    elected_ms: float | None
+    followed_ms: float | None
+    agreed_ms: float | None
+
+
+class Failovers(list[Any]):
+    """A list of failovers that says why an entry may be missing."""
+
+    def __getitem__(self, index: Any) -> Any:
+        try:
+            return super().__getitem__(index)
+        except IndexError:
+            raise IndexError(
+                f"failovers[{index}]: the run has {len(self)} so far. A failover begins when the "
+                "only acting leader crashes, pauses or steps down, but not when it is isolated"
+            ) from None
 
 
 class Metrics(Named[Any]):

@@ -37,7 +37,7 @@ def _deliver(cluster: Cluster, kind: str, sender: int, node: int, **fields: Any)
     """Delivers a message, and returns the fields of the reply if there is one."""
     cluster.send(kind, sender, node, **fields)
     cluster.deliver(kind, sender, node)
-    return next((event.fields for event in cluster.pending_events() if event.message_kind), None)
+    return next((event.fields for event in cluster._pending_events() if event.message_kind), None)
 
 
 def _entries(terms: Iterable[int]) -> list[dict[str, int]]:

@@ -520,4 +520,12 @@ class UserProtocol:
         )
 
     def __repr__(self) -> str:
-        return f"{type(self).__name__}(nodes={self.nodes})"
+        """Shows the constructor's arguments that are kept as attributes and are not defaults."""
+        options = "".join(
+            f", {name}={getattr(self, name)!r}"
+            for name, parameter in inspect.signature(type(self)).parameters.items()
+            if name != "nodes"
+            and name in vars(self)
+            and repr(getattr(self, name)) != repr(parameter.default)
+        )
+        return f"{type(self).__name__}(nodes={self.nodes}{options})"

@@ -95,7 +95,8 @@ std::uint64_t hash_of_table(const TrialTable& table) {
             hash_word(hash, std::bit_cast<std::uint64_t>(value));
         }
     }
-    for (const auto* column : {&table.candidacies, &table.rounds, &table.messages, &table.events}) {
+    for (const auto* column :
+         {&table.candidacies, &table.epochs_with_candidates, &table.messages, &table.event_count}) {
         for (const std::int64_t value : *column) {
             hash_word(hash, static_cast<std::uint64_t>(value));
         }
@@ -141,7 +142,7 @@ TEST_CASE("determinism: trials are the same in one thread, in three and one by o
         const TrialTable alone = trials(protocol, trial, 1, 1);
         const auto row = static_cast<std::size_t>(trial);
         CHECK(alone.agreed_ms[0] == one.agreed_ms[row]);
-        CHECK(alone.events[0] == one.events[row]);
+        CHECK(alone.event_count[0] == one.event_count[row]);
     }
 }
 

@@ -68,8 +68,8 @@ TEST_CASE("measures: the times of a Bully failover match a hand calculation",
     const Value shown = failovers_to_value(failovers);
     CHECK(shown.to_json() ==
           R"([{"lost_ms": 100.5, "leader": 3, "by_fault": true, "successor": 2, )"
-          R"("detection_ms": 204.5, "election_ms": 50.0, "until_elected_ms": 254.5, )"
-          R"("until_followed_ms": 259.5, "until_agreed_ms": 259.5}])");
+          R"("detection_ms": 204.5, "election_ms": 50.0, "elected_ms": 254.5, )"
+          R"("followed_ms": 259.5, "agreed_ms": 259.5}])");
 }
 
 TEST_CASE("measures: the duration of split brain in Bully matches a hand calculation",

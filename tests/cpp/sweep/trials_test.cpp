@@ -35,8 +35,8 @@ TEST_CASE("trials: each stage of a failover comes after the one before", "[sweep
         REQUIRE(table.agreed_ms[i] >= table.followed_ms[i]);
         REQUIRE(table.candidacies[i] >= 1);
         REQUIRE(table.messages[i] > 0);
-        REQUIRE(table.events[i] > 0);
-        REQUIRE((table.rounds[i] >= 1) == (std::string(protocol) == "raft"));
+        REQUIRE(table.event_count[i] > 0);
+        REQUIRE((table.epochs_with_candidates[i] >= 1) == (std::string(protocol) == "raft"));
     }
 }
 

@@ -49,7 +49,7 @@ def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
             assert (real.role, real.leader or 0, real.epoch) == (
                 node["role"], node["leader"] or 0, node["epoch"],
             )  # fmt: skip
-            fields = cluster.node_fields(node["node"])
+            fields = cluster._node_fields(node["node"])
             for part in ("disk", "durable", "memory"):
                 relative = relative_times(fields[part], real.clock_ms, -horizon_ms)
                 assert relative == relative_times(node[part], 0, -horizon_ms), (

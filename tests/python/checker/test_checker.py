@@ -66,7 +66,7 @@ def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
         assert (real.role, real.leader or 0, real.epoch) == (
             node["role"], node["leader"] or 0, node["epoch"],
         )  # fmt: skip
-        fields = cluster.node_fields(node["node"])
+        fields = cluster._node_fields(node["node"])
         for part in ("disk", "durable", "memory"):
             assert fields[part] == node[part], (node["node"], part)
         assert sorted(fields["timers_due_ms"]) == sorted(node["timers"])

@@ -41,7 +41,7 @@ def votes(cluster: el.Cluster, node: str) -> int:
 def timer_ran_out(moment: Moment, node: str, timer: str) -> bool:
     """Whether the event is that timer's expiry, and not a manual action."""
     after, before = moment
-    due = before.node_fields(int(node))["timers_due_ms"].get(timer)
+    due = before._node_fields(int(node))["timers_due_ms"].get(timer)
     return due is not None and due == pytest.approx(after.now, abs=1e-3)
 
 
@@ -79,7 +79,7 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"node (\d) is down", lambda m, n: role(m[0], n) == "down"),
     (r"^Every live node follows node (\d)", lambda m, n: m[0].agreed and m[0].leader == int(n)),
     (r"(\d+) ms after the crash", lambda m, ms: round(m[0].now - next(
-        e["at_ns"] / 1e6 for e in m[0].journal() if e.get("do", {}).get("action") == "crash"))
+        e["at_ns"] / 1e6 for e in m[0]._journal() if e.get("do", {}).get("action") == "crash"))
         == int(ms)),
 ]  # fmt: skip
 
@@ -147,7 +147,7 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
 
 
 def reads(cluster: el.Cluster, node: int) -> dict[str, int]:
-    found: dict[str, int] = cluster.node_fields(node)["memory"]["extensions"]["reads"]
+    found: dict[str, int] = cluster._node_fields(node)["memory"]["extensions"]["reads"]
     return found
 
 

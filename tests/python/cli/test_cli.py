@@ -139,7 +139,7 @@ def test_run_explains_why_two_raft_nodes_have_no_leader_after_a_crash() -> None:
     assert "no leader is possible: 1 node is up, and a quorum of 2 needs 2" in out
     got = document(*arguments, code=1)["outcome"]
     assert got["leader"] is None
-    assert "no leader is possible" in got["why_no_leader"]
+    assert "no leader is possible" in got["explanation"]
 
 
 @pytest.mark.slow

@@ -57,7 +57,7 @@ def test_the_demo_tells_the_run_that_its_script_repeats(
     script: dict[str, Any] = {}
     exec(demo.SCRIPT.format(seed=seed), script)
     assert script["cluster"].trace.hash == cluster.trace.hash
-    took_ms = cluster.metrics["failovers"][-1]["until_agreed_ms"]
+    took_ms = cluster.failovers[-1].agreed_ms
     assert re.findall(r"\d+", last) == [f"{cluster.now:.0f}", f"{cluster.leader}", f"{took_ms:.0f}"]
 
 

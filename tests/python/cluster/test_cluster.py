@@ -298,10 +298,10 @@ def test_metrics_and_reports_are_tables() -> None:
     assert after["elapsed_ms"] == cluster.now
     assert after["messages"]["sent"] > before["messages"]["sent"]
     assert len(after["failovers"]) == 1
-    [failover] = cluster.failovers()
+    [failover] = cluster.failovers
     assert failover["by_fault"]
     assert failover["successor"] == cluster.leader
-    assert failover["until_agreed_ms"] == pytest.approx(cluster.now - failover["lost_ms"])
+    assert failover.agreed_ms == pytest.approx(cluster.now - failover.lost_ms)
     assert cluster.fault_report["actions"]["crash"] == {"asked": 1, "effective": 1}
     cluster.heal()
     assert cluster.fault_report["actions"]["heal"] == {"asked": 1, "effective": 0}
@@ -487,7 +487,7 @@ def test_engine_internals_are_not_exposed() -> None:
     names = dir(cluster)
     assert {"run", "crash", "command", "fork", "trace", "metrics", "violations"} <= set(names)
     assert not {"run_engine", "trace_copy", "node_fields", "leader_id", "now_ns"} & set(names)
-    assert cluster.leader_id == cluster.leader  # hidden, but still accessible
+    assert cluster._leader_id == cluster.leader  # hidden, but still accessible
 
 
 class Counting(el.Cluster):

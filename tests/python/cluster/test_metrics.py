@@ -17,7 +17,7 @@ def test_agreement_does_not_wait_for_a_node_that_is_down(down_from_ms: float) ->
     cluster.crash("leader")
     cluster.run_for(3000)
     metrics = cluster.metrics
-    assert metrics["failovers"][0]["until_agreed_ms"] is not None
+    assert metrics["failovers"][0]["agreed_ms"] is not None
     assert metrics["failures_survived"] == 1
 
 
@@ -82,7 +82,7 @@ def test_an_ordinary_write_does_not_count_as_downtime() -> None:
         cluster.command("leader", "Propose", value=value)
         cluster.run_for(20)
     assert cluster.metrics["no_leader_ms"] == 0
-    assert not cluster.failovers()
+    assert not cluster.failovers
 
 
 def test_the_leader_crash_experiment_waits_for_one_heartbeat_by_default() -> None:

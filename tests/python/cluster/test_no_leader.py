@@ -50,7 +50,7 @@ def test_disk_and_processing_delays_count_towards_the_round_trip() -> None:
 def test_two_near_nodes_of_three_are_enough_for_an_election() -> None:
     far = {(a, b): el.Link(one_way_delay_ms=700) for a, b in ((1, 3), (3, 1), (2, 3), (3, 2))}
     cluster = el.Cluster(el.Raft(3), network=el.Network(links=far), seed=1)
-    assert "round trip" not in cluster.what_hinders
+    assert "round trip" not in cluster.explain()
     assert cluster.run_until_leader()
 
 
@@ -110,7 +110,7 @@ def test_the_reason_names_a_partition_without_a_majority() -> None:
 
     most = el.Cluster(el.Raft(5), seed=1)
     most.partition([1, 2], [3, 4, 5])
-    assert most.why_no_leader == ""
+    assert "no leader is possible" not in most.explain()
     assert most.run_until_leader()
 
 
@@ -130,10 +130,10 @@ def test_the_reason_distinguishes_failed_elections_from_none() -> None:
     assert "no node has run for election yet" in reason(el.Cluster(patient, seed=1), 1000)
 
 
-def test_the_reason_is_empty_when_there_is_a_leader() -> None:
+def test_the_explanation_names_the_leader_when_all_is_well() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run_until_leader(agreed=True)
-    assert cluster.why_no_leader == ""
+    assert cluster.explain().startswith(f"node {cluster.leader} is the leader (term 1), and ")
 
 
 def test_protocols_without_a_majority_give_a_reason_too() -> None:

@@ -36,7 +36,7 @@ def some_cluster(rng: random.Random) -> el.Cluster:
 
 
 def mark(cluster: el.Cluster) -> tuple[Any, ...]:
-    return cluster.fingerprint, cluster.now_ns, cluster.event_count, cluster.trace.hash
+    return cluster.fingerprint, cluster._now_ns, cluster.event_count, cluster.trace.hash
 
 
 class Program:

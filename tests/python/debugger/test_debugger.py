@@ -58,7 +58,7 @@ def test_manual_actions_are_in_the_trace_and_replay() -> None:
         n for n in range(1, 6) if n != leader]]}])  # fmt: skip
     ask(s, "run_to", what="leader")
     assert s.cluster.leader != leader
-    done = [e["do"]["action"] for e in s.cluster.journal() if "do" in e]
+    done = [e["do"]["action"] for e in s.cluster._journal() if "do" in e]
     assert done == ["drop", "partition"]
     again = s.cluster.trace.replay()
     assert again.fingerprint == s.cluster.fingerprint
@@ -277,7 +277,7 @@ def test_a_batch_of_actions_is_atomic() -> None:
                                                {"action": "crash", "node": 9}]})  # fmt: skip
     assert "error" in reply
     assert s.cluster.event_count == 6
-    assert s.cluster.journal() == []
+    assert s.cluster._journal() == []
 
 
 def test_the_debugger_refuses_objects_that_it_cannot_show() -> None:

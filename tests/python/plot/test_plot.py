@@ -235,7 +235,7 @@ def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
     old = cluster.leader
     cluster.crash("leader")
     new = cluster.run_until_leader(agreed=True).node
-    took = cluster.metrics["failovers"][-1]["until_agreed_ms"]
+    took = cluster.failovers[-1].agreed_ms
     trace, crash = cluster.trace, f"Node {old} crashes at 5,000 ms"
     assert (
         headline(trace, 4000, 1e9) == f"{crash}; {took:,.0f} ms later everyone follows node {new}"

@@ -108,7 +108,7 @@ def soonest(cluster: el.Cluster, kind: str) -> Any:
         for event in cluster.pending:
             if event.kind != kind:
                 continue
-            if kind == "timer" or event.sent_ms <= cluster.now_ns / 1e6:
+            if kind == "timer" or event.sent_ms <= cluster._now_ns / 1e6:
                 return event
         assert cluster.step() is not None
-        assert cluster.now_ns < 10**9
+        assert cluster._now_ns < 10**9

@@ -278,7 +278,7 @@ def test_raft_presets_elect_within_their_timing_bounds() -> None:
         assert cluster.metrics["leaderships"] == 1, name
         cluster.crash(1)
         cluster.run_until_leader(agreed=True)
-        took = cluster.metrics["failovers"][-1]["until_agreed_ms"]
+        took = cluster.failovers[-1].agreed_ms
         assert low - heartbeat <= took <= 3 * high, name
 
 

@@ -341,7 +341,7 @@ def test_each_experiment_has_its_documented_effect() -> None:
     assert (split.column("violated") == 0).all()
     rolled = raft(experiment=experiments.rolling_restart(start_ms=100), trials=10)
     assert (rolled.column("agreed_ms") > 0).all()
-    assert (rolled.column("ended_ms") >= 4 * 2000 + 500).all()
+    assert (rolled.column("elapsed_ms") >= 4 * 2000 + 500).all()
     elected = raft(experiment=experiments.leader_crash(leader=0, warm_up_ms=1000), trials=10)
     assert (elected.column("from_ms") >= 1000).all()
     assert elected.column("measured").all()

@@ -126,7 +126,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
-    elected_ms = crashed + entry["until_elected_ms"]
+    elected_ms = crashed + entry["elected_ms"]
     return Failover(
         caused(cluster, baseline, leader, crashed, elected_ms),
         _number(entry["detection_ms"]),

@@ -174,7 +174,7 @@ class _Schedule:
         """
         cluster, found = self.cluster(0), []
         for trial in range(runs):
-            cluster.start_trial(trial)
+            cluster._start_trial(trial)
             found.append(self.play(cluster))
         return found
 
