@@ -146,9 +146,9 @@ def installed(session: nox.Session, extra: str) -> None:
         return
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
+    session.chdir(session.create_tmp())  # the example writes a file
     if extra == "plot":
-        picture = Path(session.create_tmp()) / "picture.png"
-        session.run("python", "-c", f"{code}cluster.plot().figure.savefig({str(picture)!r})")
+        session.run("python", "-c", f"{code}cluster.plot().figure.savefig('picture.png')")
     elif session.run("python", "-c", code, silent=True) != output:
         session.error("the README's first example prints something else")
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Redraws the images in docs/images that have no script of their own.
 
-    python dev/generate/images.py [runs] [cases] [checker] [measured] [reproductions] [compare]
+    python dev/generate/images.py [readme] [runs] [cases] [checker] [measured] [reproductions]
+                                  [compare]
 
 Without arguments it draws all of them. See also gallery.py, report_images.py, screenshots.py and
 bench/accuracy/calibration.py.
@@ -48,6 +49,10 @@ def example(page: str, containing: str) -> dict[str, Any]:
     variables: dict[str, Any] = {"el": el}
     exec(re.sub(r".*savefig.*", "", next(b for b in blocks if containing in b)), variables)
     return variables
+
+
+def readme() -> None:
+    keep("timeouts", example("../README.md", "timeouts.png")["ax"])
 
 
 def runs() -> None:
@@ -107,7 +112,8 @@ def compare() -> None:
 
 
 if __name__ == "__main__":
-    groups = {f.__name__: f for f in (runs, cases, checker, measured, reproductions, compare)}
+    functions = (readme, runs, cases, checker, measured, reproductions, compare)
+    groups = {f.__name__: f for f in functions}
     for wanted in sys.argv[1:] or groups:
         if wanted not in groups:
             sys.exit(f"{wanted!r}: must be one of {', '.join(groups)}")

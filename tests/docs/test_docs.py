@@ -120,7 +120,7 @@ def test_readme_names_scripts_that_exist() -> None:
 @pytest.mark.parametrize("path", [*TEXTS, NOTEBOOKS], ids=lambda p: p.relative_to(ROOT).as_posix())
 def test_relative_links_lead_to_files(path: Path) -> None:
     text = BLOCK.sub("", path.read_text(encoding="utf-8"))
-    for link in re.findall(r"\]\((?!https?:|#)([^)#\s]+)", text):
+    for link in re.findall(r'(?:\]\(|<img src=")(?!https?:|#)([^)#\s"]+)', text):
         assert (path.parent / link).exists(), link
 
 
@@ -145,7 +145,7 @@ def test_overview_names_every_command_in_the_order_of_the_help() -> None:
 
 def test_links_of_notebooks_work_where_the_readme_starts_jupyter() -> None:
     text = (ROOT / "README.md").read_text(encoding="utf-8")
-    started = re.search(r"`\.venv/bin/jupyter lab ?(\S*)`", text)
+    started = re.search(r"`jupyter lab ?(\S*)`", text)
     assert started is not None
     top, links = (ROOT / started[1]).resolve(), 0
     for notebook in sorted((ROOT / "notebooks").glob("*.ipynb")):

@@ -238,11 +238,17 @@ def test_a_function_requires_each_optional_library_that_it_imports() -> None:
                     assert f'require("{library}")' in code, f"{path}:{function.lineno}"
 
 
-def test_a_minimal_installation_runs_the_first_readme_example(small: Path) -> None:
+def test_a_minimal_installation_runs_the_first_readme_example(small: Path, tmp_path: Path) -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
     command = [sys.executable, "-S", "-c", code]
-    assert subprocess.check_output(command, text=True, env={"PYTHONPATH": str(small)}) == output
+    env = {"PYTHONPATH": str(small)}
+    assert subprocess.check_output(command, text=True, cwd=tmp_path, env=env) == output
+
+
+def test_the_extra_notebook_has_the_libraries_of_the_readme_examples() -> None:
+    (own,) = (r for r in map(Requirement, PROJECT["optional-dependencies"]["notebook"]) if r.extras)
+    assert {EXTRAS[library] for library in ("matplotlib", "pandas", "scipy")} <= own.extras
 
 
 def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
