@@ -7,6 +7,7 @@
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/catalog/loaded.h"
+#include "electionlab/node/option_labels.h"
 
 #include "convert.h"
 #include "module.h"
@@ -128,12 +129,19 @@ void bind_catalog(py::module_& m) {
         "dictionary as in `catalog`. See electionlab.protocols.load_protocol.");
     m.def(
         "check_options",
-        [](const std::string& protocol, NodeId nodes, const py::dict& options) {
-            return to_python(
-                find_protocol(protocol).check_options(from_python(options, "options"), nodes));
+        [](const std::string& protocol, NodeId nodes, const py::dict& options,
+           const py::object& labels, bool with_ids) {
+            const CatalogEntry& entry = find_protocol(protocol);
+            const NodeLabels read = NodeLabels::from_value(from_python(labels, "nodes"), nodes);
+            const Value checked = entry.check_options(from_python(options, "options"), nodes, read);
+            return to_python(with_ids
+                                 ? options_with_ids(entry.describe().options, checked, read, nodes)
+                                 : checked);
         },
-        py::arg("protocol"), py::arg("nodes"), py::arg("options"),
-        "The options of a protocol with defaults filled in.\n\nRaises:\n    ValueError: An option "
+        py::arg("protocol"), py::arg("nodes"), py::arg("options"), py::arg("labels") = py::none(),
+        py::arg("with_ids") = false,
+        "The options of a protocol with defaults filled in. They name nodes by `labels`, or in the "
+        "result by ids if `with_ids` is set.\n\nRaises:\n    ValueError: An option "
         "is "
         "unknown or out of range; the message names it, its value and what is allowed.");
     m.def(

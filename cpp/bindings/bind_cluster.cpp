@@ -25,17 +25,17 @@ namespace py = pybind11;
 
 namespace electionlab::bindings {
 
-py::object pending_list(const std::vector<PendingEvent>& events, const Description& description);
+py::object pending_list(const Cluster& cluster);
 
 namespace {
 
 // Wraps an event in a Python object. This is faster than `py::cast`, because the type is looked up
 // only once.
-py::object event_object(const Event& event, const Description& description) {
+py::object event_object(const Event& event, const Cluster& cluster) {
     static const py::detail::type_info* const type = py::detail::get_type_info(typeid(BoundEvent));
     return py::reinterpret_steal<py::object>(py::detail::type_caster_generic::cast(
-        new BoundEvent{event, &description}, py::return_value_policy::take_ownership, {}, type,
-        nullptr, nullptr));
+        new BoundEvent{event, &cluster.description(), cluster.labels()},
+        py::return_value_policy::take_ownership, {}, type, nullptr, nullptr));
 }
 
 std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
@@ -53,25 +53,11 @@ Action read_action(const Cluster& cluster, const py::dict& action) {
     return action_from_value(from_python(action, "action"), cluster.scope());
 }
 
-// Converts a Python object to a node id, and throws if the cluster has no such node. The conversion
+// Converts a node's label to its id, and throws if the cluster has no such node. The conversion
 // is not left to pybind11, because its error message would list C++ signatures instead of the
 // allowed values.
 NodeId check_node(const Cluster& cluster, const py::handle& node, const char* name = "node") {
-    if (py::isinstance<py::str>(node)) {
-        // A string is either "leader" or the name of a service.
-        return find_node(cluster, Value(py::cast<std::string>(node)));
-    }
-    const bool whole = PyIndex_Check(node.ptr()) != 0 && !PyBool_Check(node.ptr());
-    const auto index =
-        py::reinterpret_steal<py::object>(whole ? PyNumber_Index(node.ptr()) : nullptr);
-    int overflow = 1;
-    const long long number = index ? PyLong_AsLongLongAndOverflow(index.ptr(), &overflow) : 0;
-    PyErr_Clear();
-    if (overflow != 0 || number < 1 || number > cluster.actors()) {
-        invalid(name, py::repr(node),
-                "must be a node from 1 to " + std::to_string(cluster.actors()));
-    }
-    return static_cast<NodeId>(number);
+    return find_node(cluster, from_python(node, name), name);
 }
 
 Instant instant_of(double ms, const char* name) {
@@ -110,7 +96,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
     if (watch) {
         watcher = [&](const Event& event) {
             const ClusterGuard between(cluster, Cluster::Use::between_events);
-            return py::cast<bool>(py::bool_((*watch)(event_object(event, cluster.description()))));
+            return py::cast<bool>(py::bool_((*watch)(event_object(event, cluster))));
         };
     }
     Condition wanted;
@@ -187,7 +173,7 @@ Trace trace_copy(const Cluster& cluster) {
 }
 
 py::list journal_list(const Cluster& cluster) {
-    return to_python(journal_to_value(cluster.journal()));
+    return to_python(journal_to_value(cluster.journal()), cluster.labels());
 }
 
 void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::int64_t end_ns,
@@ -253,7 +239,7 @@ void bind_cluster(py::module_& m) {
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
                 const ClusterGuard guard(c);
                 const Event& event = c.step();
-                return event ? event_object(event, c.description()) : py::none();
+                return event ? event_object(event, c) : py::none();
             },
             "step(self) -> electionlab._core.Event | None\n\nRuns the next event.\n\n"
             "Returns:\n    The event, or None if no events are left.")
@@ -265,7 +251,7 @@ void bind_cluster(py::module_& m) {
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
                 const ClusterGuard guard(c);
                 const Event* event = c.settle_step();
-                return event != nullptr ? event_object(*event, c.description()) : py::none();
+                return event != nullptr ? event_object(*event, c) : py::none();
             },
             "Runs one event of electionlab.Cluster.settle. Returns None if there are no more.")
         .def(
@@ -273,7 +259,7 @@ void bind_cluster(py::module_& m) {
             [](Cluster& c, const py::dict& action) {
                 const Action read = read_action(c, action);
                 const ClusterGuard guard(c);
-                return BoundEvent{c.apply(read), &c.description()};
+                return BoundEvent{c.apply(read), &c.description(), c.labels()};
             },
             py::arg("action"),
             "Applies an action to the cluster now, such as a fault, a message, a timer or a "
@@ -309,13 +295,12 @@ void bind_cluster(py::module_& m) {
             "such "
             "event, or is not recorded.")
         .def(
-            "_pending_events",
-            [](const Cluster& c) { return pending_list(c.pending(), c.description()); },
+            "_pending_events", [](const Cluster& c) { return pending_list(c); },
             "All pending events, in the order in which they are due.")
         .def(
             "_node_fields",
             [](const Cluster& c, const py::object& node) {
-                return to_python(c.node(check_node(c, node)));
+                return to_python(c.node(check_node(c, node)), c.labels());
             },
             py::arg("node"), "A node's state as a dictionary of its fields.")
         .def(
@@ -330,7 +315,8 @@ void bind_cluster(py::module_& m) {
             "view",
             [](const Cluster& c, const py::object& node) {
                 const View v = c.view(check_node(c, node));
-                return py::make_tuple(enum_name(v.role), v.leader, v.epoch);
+                return py::make_tuple(enum_name(v.role), to_python(c.labels().label(v.leader)),
+                                      v.epoch);
             },
             py::arg("node"),
             "view(self, node: object) -> tuple\n\nA node's role, the leader it follows, and its "
@@ -381,6 +367,9 @@ void bind_cluster(py::module_& m) {
                                "`event_count` after going back.")
         .def_property_readonly("members", &Cluster::members,
                                "The number of members, not counting services.")
+        .def(
+            "_services", [](const Cluster& c) { return c.scope().services; },
+            "The names of the services, in the order of their ids.")
         .def_property_readonly("actors", &Cluster::actors,
                                "The number of members plus the number of services.")
         .def(
@@ -391,6 +380,13 @@ void bind_cluster(py::module_& m) {
             py::arg("node"),
             "actor_kind(self, node: object) -> str\n\nReturns 'member' for a member, or the kind "
             "of service for a service.")
+        .def_property_readonly(
+            "leader",
+            [](const Cluster& c) -> py::typing::Union<py::int_, py::str, py::none> {
+                return to_python(c.labels().label(c.leader()));
+            },
+            "The node that acts as leader, or None. If several nodes act as leader, this is the "
+            "one with the highest epoch.")
         .def_property_readonly("_leader_id", &Cluster::leader,
                                "The acting leader with the highest epoch, or 0 if there is none.")
         .def_property_readonly(
@@ -430,11 +426,15 @@ void bind_cluster(py::module_& m) {
             "The measures of the run so far, as a dictionary.")
         .def(
             "_failovers",
-            [](Cluster& c) { return to_python(failovers_to_value(c.monitor().failovers())); },
+            [](Cluster& c) {
+                return to_python(failovers_to_value(c.monitor().failovers()), c.labels());
+            },
             "Every loss of an acting leader and its recovery, as dictionaries.")
         .def(
             "violations",
-            [](Cluster& c) { return to_python(violations_to_value(c.monitor().violations())); },
+            [](Cluster& c) {
+                return to_python(violations_to_value(c.monitor().violations()), c.labels());
+            },
             "Every violation of an invariant, as dictionaries.")
         .def(
             "_faults",
@@ -451,7 +451,7 @@ void bind_cluster(py::module_& m) {
             },
             "How many actions have had no effect so far.")
         .def(
-            "_traffic", [](const Cluster& c) { return to_python(c.traffic()); },
+            "_traffic", [](const Cluster& c) { return to_python(c.traffic(), c.labels()); },
             "Messages sent, delivered and dropped, by kind and by node.")
         .def("_trace_copy", &trace_copy, "A copy of the trace so far.")
         .def_property_readonly("records", &Cluster::records, "Whether trace and history are kept.")

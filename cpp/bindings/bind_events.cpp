@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <pybind11/pybind11.h>
+#include <pybind11/typing.h>
 
 #include "electionlab/sim/action.h"
 
@@ -27,6 +28,10 @@ std::string_view timer_name(const Description& d, int timer) {
                      : std::string_view(d.timers[static_cast<std::size_t>(timer)]);
 }
 
+py::typing::Union<py::int_, py::str, py::none> label_of(NodeId node, const NodeLabels& labels) {
+    return to_python(labels.label(node));
+}
+
 std::string ms_text(Instant t) {
     char text[48];
     std::snprintf(text, sizeof text, "%.3f", t.to_ms());
@@ -38,6 +43,7 @@ bool same(const BoundEvent& a, const BoundEvent& b) {
     const Event &x = a.event, &y = b.event;
     return x.step == y.step && x.at == y.at && x.kind == y.kind && x.detail == y.detail &&
            x.node == y.node && x.peer == y.peer && x.message == y.message && x.view == y.view &&
+           a.labels == b.labels &&
            message_name(*a.description, x.message_kind) ==
                message_name(*b.description, y.message_kind) &&
            timer_name(*a.description, x.timer) == timer_name(*b.description, y.timer);
@@ -58,10 +64,10 @@ std::string event_repr(const BoundEvent& e) {
                        ", at_ms=" + ms_text(e.event.at) + ", kind='" +
                        std::string(enum_name(e.event.kind)) + "'";
     if (e.event.node != no_node) {
-        text += ", node=" + std::to_string(e.event.node);
+        text += ", node=" + show(e.labels.label(e.event.node));
     }
     if (e.event.peer != no_node) {
-        text += ", peer=" + std::to_string(e.event.peer);
+        text += ", peer=" + show(e.labels.label(e.event.peer));
     }
     if (e.event.message_kind >= 0) {
         text += ", message_kind='" +
@@ -83,12 +89,14 @@ std::string event_repr(const BoundEvent& e) {
 struct BoundPending {
     PendingEvent event;
     const Description* description;
+    NodeLabels labels;
 };
 
 bool same_pending(const BoundPending& a, const BoundPending& b) {
     const PendingEvent &x = a.event, &y = b.event;
     return x.kind == y.kind && x.at == y.at && x.node == y.node && x.peer == y.peer &&
            x.message == y.message && x.copy == y.copy && x.sent == y.sent && x.fields == y.fields &&
+           a.labels == b.labels &&
            message_name(*a.description, x.message_kind) ==
                message_name(*b.description, y.message_kind) &&
            timer_name(*a.description, x.timer) == timer_name(*b.description, y.timer);
@@ -125,7 +133,7 @@ py::tuple reduce(Bound e, const Value& fields) {
         py::make_tuple(std::same_as<Bound, BoundPending>, numbers,
                        std::string(message_name(*e.description, e.event.message_kind)),
                        std::string(timer_name(*e.description, e.event.timer)), to_python(fields),
-                       e.description->about.epoch_word));
+                       e.description->about.epoch_word, to_python(e.labels.all())));
 }
 
 // Rebuilds a pickled event. An event looks up the names of its message and timer in its protocol's
@@ -133,7 +141,8 @@ py::tuple reduce(Bound e, const Value& fields) {
 // minimal `Description` that holds only those two names and the word for an epoch.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
                          const std::string& timer, const py::object& fields,
-                         const std::string& epoch_word) {
+                         const std::string& epoch_word, const py::object& all_labels) {
+    const NodeLabels labels = NodeLabels::from_all(from_python(all_labels, "labels"));
     static std::map<std::tuple<std::string, std::string, std::string>, Description> descriptions;
     auto& [key, names] = *descriptions.try_emplace({message, timer, epoch_word}).first;
     if (names.timers.empty()) {
@@ -152,16 +161,16 @@ py::object restore_event(bool is_pending, const py::list& numbers, const std::st
         return event;
     };
     if (!is_pending) {
-        return py::cast(BoundEvent{filled(Event{}), &names});
+        return py::cast(BoundEvent{filled(Event{}), &names, labels});
     }
     PendingEvent pending = filled(PendingEvent{});
     pending.fields = from_python(fields, "fields");
-    return py::cast(BoundPending{std::move(pending), &names});
+    return py::cast(BoundPending{std::move(pending), &names, labels});
 }
 
 }  // namespace
 
-py::object pending_list(const std::vector<PendingEvent>& events, const Description& description);
+py::object pending_list(const Cluster& cluster);
 
 static void bind_past_event(py::module_& m) {
     using B = BoundEvent;
@@ -176,11 +185,12 @@ static void bind_past_event(py::module_& m) {
             "kind", [](const B& e) { return enum_name(e.event.kind); },
             "'start', 'deliver', 'drop', 'timer', 'wait', 'lapse' or 'action'.")
         .def_property_readonly(
-            "node", [](const B& e) { return e.event.node; },
-            "The node where it happened (for a message, the receiver), or 0 for the whole cluster.")
+            "node", [](const B& e) { return label_of(e.event.node, e.labels); },
+            "The node where it happened (for a message, the receiver), or None for the whole "
+            "cluster.")
         .def_property_readonly(
-            "peer", [](const B& e) { return e.event.peer; },
-            "The sender of a message, or the peer that a timer is for; 0 otherwise.")
+            "peer", [](const B& e) { return label_of(e.event.peer, e.labels); },
+            "The sender of a message, or the peer that a timer is for; None otherwise.")
         .def_property_readonly(
             "message", [](const B& e) { return e.event.message; },
             "The number of the message; -1 when there is none.")
@@ -212,8 +222,8 @@ static void bind_past_event(py::module_& m) {
             "role", [](const B& e) { return enum_name(e.event.view.role); },
             "The node's role after the step.")
         .def_property_readonly(
-            "leader", [](const B& e) { return e.event.view.leader; },
-            "The leader that the node follows after the step, or 0 if it has none.")
+            "leader", [](const B& e) { return label_of(e.event.view.leader, e.labels); },
+            "The leader that the node follows after the step, or None if it has none.")
         .def_property_readonly(
             "epoch", [](const B& e) { return e.event.view.epoch; },
             "The node's epoch after the step. The protocol's own word works too, such as `term`.")
@@ -252,11 +262,11 @@ void bind_events(py::module_& m) {
             "When it is due if nothing interferes, in ms since the start. For a queued input this "
             "is the earliest possible time, or None during a pause.")
         .def_property_readonly(
-            "node", [](const Q& e) { return e.event.node; },
+            "node", [](const Q& e) { return label_of(e.event.node, e.labels); },
             "The receiver of the message, or the timer's node.")
         .def_property_readonly(
-            "peer", [](const Q& e) { return e.event.peer; },
-            "The sender, or the peer that the timer is for; 0 otherwise.")
+            "peer", [](const Q& e) { return label_of(e.event.peer, e.labels); },
+            "The sender, or the peer that the timer is for; None otherwise.")
         .def_property_readonly(
             "message", [](const Q& e) { return e.event.message; },
             "The message's number, for deliver, drop, duplicate and delay; -1 otherwise.")
@@ -289,27 +299,31 @@ void bind_events(py::module_& m) {
             std::string text =
                 "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) +
                 "', at_ms=" + (e.event.at == Instant::never() ? "None" : ms_text(e.event.at)) +
-                ", node=" + std::to_string(e.event.node);
+                ", node=" + show(e.labels.label(e.event.node));
             if (e.event.waits != WaitReason::none) {
                 text += ", waits='" + std::string(enum_name(e.event.waits)) + "'";
             }
             if (e.event.message >= 0) {
-                text += ", peer=" + std::to_string(e.event.peer) +
+                text += ", peer=" + show(e.labels.label(e.event.peer)) +
                         ", message=" + std::to_string(e.event.message) + ", message_kind='" +
                         std::string(message_name(*e.description, e.event.message_kind)) + "'";
             }
             if (e.event.timer >= 0) {
                 text += ", timer='" + std::string(timer_name(*e.description, e.event.timer)) + "'";
-                text += e.event.peer == no_node ? "" : ", peer=" + std::to_string(e.event.peer);
+                text +=
+                    e.event.peer == no_node ? "" : ", peer=" + show(e.labels.label(e.event.peer));
             }
             return text + ")";
         });
 }
 
-py::object pending_list(const std::vector<PendingEvent>& events, const Description& description) {
+py::object pending_list(const Cluster& cluster) {
     py::list list;
-    for (const PendingEvent& event : events) {
-        list.append(py::cast(BoundPending{event, &description}));
+    for (const PendingEvent& event : cluster.pending()) {
+        PendingEvent shown = event;
+        shown.fields = cluster.labels().labelled(event.fields);
+        list.append(
+            py::cast(BoundPending{std::move(shown), &cluster.description(), cluster.labels()}));
     }
     return list;
 }

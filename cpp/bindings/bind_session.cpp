@@ -34,7 +34,8 @@ auto make_session(const py::object& first, const py::dict& options) {
     };
     host.observe = [](Cluster& cluster, const Event& event) {
         const ClusterGuard between(cluster, Cluster::Use::between_events);
-        object_of(cluster).attr("_notify")(BoundEvent{event, &cluster.description()});
+        object_of(cluster).attr("_notify")(
+            BoundEvent{event, &cluster.description(), cluster.labels()});
     };
     return std::make_unique<debugger::Session>(shared_cluster(first),
                                                from_python(options, "options"), std::move(host));

@@ -60,11 +60,15 @@ void bind_trace(py::module_& m) {
             "All columns by name, as read-only NumPy arrays over the trace's own memory.")
         .def(
             "message",
-            [](const Trace& t, py::ssize_t i) { return to_python(t.message_of(row_at(t, i))); },
+            [](const Trace& t, py::ssize_t i) {
+                return to_python(t.message_of(row_at(t, i)), t.labels());
+            },
             py::arg("row"), "The fields of a row's message as a dictionary; None when it has none.")
         .def(
             "action",
-            [](const Trace& t, py::ssize_t i) { return to_python(t.action_of(row_at(t, i))); },
+            [](const Trace& t, py::ssize_t i) {
+                return to_python(t.action_of(row_at(t, i)), t.labels());
+            },
             py::arg("row"),
             "The action in a row of kind 'action', as a dictionary; None if nothing was done.")
         .def(
@@ -76,12 +80,11 @@ void bind_trace(py::module_& m) {
         .def(
             "entry",
             [](const Trace& t, py::ssize_t i) {
-                return to_python(t.entry_with_text(row_at(t, i)));
+                return to_python(t.entry_with_text(row_at(t, i)), t.labels());
             },
             py::arg("row"), "A row as a dictionary, with names instead of numbers.")
         .def(
-            "json",
-            [](const Trace& t, py::ssize_t i) { return Value(t.entry(row_at(t, i))).to_json(); },
+            "json", [](const Trace& t, py::ssize_t i) { return t.json(row_at(t, i)); },
             py::arg("row"), "A row as a line of a trace file.")
         .def("hash", &Trace::hash_text,
              "A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every "

@@ -40,6 +40,15 @@ void bind_values(py::module_& m) {
         },
         py::arg("resource"), "Raises ValueError if a resource's settings are invalid.");
     m.def(
+        "check_labels",
+        [](const py::list& labels, const std::vector<std::string>& services) {
+            const auto members = static_cast<NodeId>(labels.size());
+            (void)NodeLabels::from_value(from_python(labels, "nodes"), members)
+                .with_services(services);
+        },
+        py::arg("labels"), py::arg("services"),
+        "Raises ValueError if the members' labels are invalid.");
+    m.def(
         "closest",
         [](const std::string& given, const std::vector<std::string>& names) {
             return closest(given, names);

@@ -36,6 +36,10 @@ py::object to_python(const Value& value) {
     return py::none();
 }
 
+py::object to_python(const Value& value, const NodeLabels& labels) {
+    return to_python(labels.labelled(value));
+}
+
 namespace {
 
 // The maximum nesting depth of a Python value that is converted. A limit is needed because a list
@@ -102,6 +106,9 @@ Value convert(py::handle object, const std::string& name, int depth) {
             list.push_back(convert(item, name, depth + 1));
         }
         return list;
+    }
+    if (py::hasattr(py::type::handle_of(object), "_node_label")) {
+        return convert(object.attr("_node_label")(), name, depth + 1);
     }
     if (py::hasattr(object, "tolist")) {  // NumPy scalars and arrays
         return convert(object.attr("tolist")(), name, depth + 1);

@@ -8,6 +8,7 @@
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/value.h"
 
 namespace electionlab::bindings {
@@ -15,9 +16,13 @@ namespace electionlab::bindings {
 /// Converts a value to None, bool, int, float, str, list or dict.
 pybind11::object to_python(const Value& value);
 
+/// Like the above, but node ids become labels, and `no_node` becomes None.
+pybind11::object to_python(const Value& value, const NodeLabels& labels);
+
 /// Converts a Python object to a `Value`. The object may be None, a bool, a number, a string, a
-/// list, a dict, a tuple, a set or a NumPy value. A set becomes a sorted list. Any other type
-/// throws an `InvalidArgument` (ValueError in Python) that mentions `name`.
+/// list, a dict, a tuple, a set or a NumPy value. A set becomes a sorted list, and a `Leader` or
+/// `Node` becomes its label. Any other type throws an `InvalidArgument` (ValueError in Python) that
+/// mentions `name`.
 Value from_python(pybind11::handle object, const std::string& name);
 
 /// Returns a read-only NumPy array that points at `data` without copying it. The array holds a

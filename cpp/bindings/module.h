@@ -23,6 +23,7 @@ void bind_values(pybind11::module_& m);
 struct BoundEvent {
     Event event;
     const Description* description;
+    NodeLabels labels;
 };
 
 /// Makes `Class.__new__(Class)` raise TypeError instead of returning an uninitialised object. Pass

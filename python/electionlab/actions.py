@@ -16,7 +16,7 @@ from typing import Any
 from electionlab import _core
 from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import whole_number
+from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
 from electionlab.model.network import Link, plain
 from electionlab.protocols.catalog import given_options
@@ -52,10 +52,11 @@ __all__ = [
     "when",
 ]
 
-#: The ways to name a node in an action: by its number, by the name of a service (such as "lease
-#: manager"), or by one of the words "leader", "follower", "random" and "trigger". In an action that
-#: was scheduled with `when`, "trigger" means the node that met the condition.
-NodeLike = int | str
+#: The ways to name a node in an action: by its label, by a `Leader` or `Node`, by the name of a
+#: service (such as "lease manager"), or by one of the words "leader", "follower", "random" and
+#: "trigger". In an action that was scheduled with `when`, "trigger" means the node that met the
+#: condition.
+NodeLike = Label | NamesNode
 #: One node, or a collection of nodes.
 NodesLike = NodeLike | Iterable[NodeLike]
 #: The ways to name a message in flight: by its entry in ``Cluster.pending``, by its message number,
@@ -159,21 +160,22 @@ def _lose_disk_entry(lose_disk: bool) -> Any:
     return None if kept else lose_disk
 
 
-def nodes_of(name: str, nodes: NodesLike) -> list[NodeLike]:
+def nodes_of(name: str, nodes: NodesLike) -> list[Label]:
     """Converts one node or a collection of nodes to a list.
 
     Node numbers come first, in ascending order. Names such as "leader" follow.
     """
     one = isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable)
-    given: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
+    listed: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
+    given = [checked_label(name, node) for node in listed]
     names = [node for node in given if isinstance(node, str)]
     numbers = [node for node in given if not isinstance(node, str)]
-    return [*sorted(whole_number(name, node, 1, _core.max_nodes) for node in numbers), *names]
+    return [*sorted(numbers), *(sorted(names) if isinstance(nodes, (set, frozenset)) else names)]
 
 
 def _ends(
     kind: str, sender: NodesLike | None, receiver: NodesLike | None
-) -> dict[str, list[NodeLike]]:
+) -> dict[str, list[Label]]:
     if sender is None and receiver is None:
         return {}
     if sender is None or receiver is None:
@@ -478,7 +480,7 @@ def set_state(node: NodeLike, /, **fields: Any) -> Action:
         node: The node to change. It must be up.
         fields: The new values, named as in the ``disk`` and ``memory`` of ``Cluster.node``.
     """
-    return Action({"action": "set_state", "node": node, "fields": plain(fields)})
+    return Action({"action": "set_state", "node": label_of(node), "fields": plain(fields)})
 
 
 @explained
@@ -494,7 +496,9 @@ def set_options(node: NodeLike, /, **options: Any) -> Action:
         node: The node to change.
         options: The new values, named as in the protocol's constructor.
     """
-    return Action({"action": "set_options", "node": node, "options": plain(given_options(options))})
+    return Action(
+        {"action": "set_options", "node": label_of(node), "options": plain(given_options(options))}
+    )
 
 
 @explained
@@ -512,7 +516,7 @@ def fire(
     if isinstance(node, PendingEvent):
         if node.kind != "timer" or timer:
             raise ValueError(f"node={node!r}: must be a node and a timer's name, or a timer")
-        return _action("fire", node=node.node, timer=node.timer, about=node.peer or None)
+        return _action("fire", node=node.node, timer=node.timer, about=node.peer)
     return _action("fire", node=node, timer=timer, about=about)
 
 
@@ -546,7 +550,9 @@ def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
     """
     for field, value in fields.items():
         _check_field(f"{name}.{field}", value)
-    return Action({"action": "command", "node": node, "command": name, "fields": plain(fields)})
+    return Action(
+        {"action": "command", "node": label_of(node), "command": name, "fields": plain(fields)}
+    )
 
 
 @explained

@@ -60,11 +60,12 @@ Value export_trace() {
     const Trace& trace = session->branch().trace();
     auto journal = cluster->journal();
     std::erase_if(journal, [&](const JournalEntry& e) { return e.after_step > cluster->steps(); });
-    const Value changes = Value::Dict{{"rows", std::uint64_t{trace.size()}},
-                                      {"hash", trace.hash_text()},
-                                      {"journal", journal_to_value(journal)},
-                                      {"events", cluster->steps()},
-                                      {"end_ns", cluster->now().ns}};
+    const Value changes =
+        Value::Dict{{"rows", std::uint64_t{trace.size()}},
+                    {"hash", trace.hash_text()},
+                    {"journal", cluster->labels().labelled(journal_to_value(journal))},
+                    {"events", cluster->steps()},
+                    {"end_ns", cluster->now().ns}};
     Value::Dict first = *header.get_if<Value::Dict>();
     for (auto& [key, value] : first) {
         if (const Value* changed = changes.find(key)) {
@@ -73,7 +74,7 @@ Value export_trace() {
     }
     std::string text = Value(first).to_json() + "\n";
     for (std::size_t i = 0; i < trace.size(); ++i) {
-        text += Value(trace.entry(trace.row(i))).to_json() + "\n";
+        text += trace.json(trace.row(i)) + "\n";
     }
     return Value::Dict{{"text", std::move(text)}};
 }

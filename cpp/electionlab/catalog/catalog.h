@@ -29,14 +29,15 @@ class CatalogEntry {
     /// The protocol's name, messages, state fields and options.
     [[nodiscard]] const Description& describe() const { return protocol_->describe(); }
     /// Validates a dictionary of options for a cluster of `nodes` members, and returns it with the
-    /// defaults filled in.
-    Value check_options(const Value& options, NodeId nodes) const;
+    /// defaults filled in. Both dictionaries name nodes by their `labels`.
+    Value check_options(const Value& options, NodeId nodes, const NodeLabels& labels = {}) const;
     /// Returns a warning message for each option whose value is allowed but risky.
     [[nodiscard]] std::vector<std::string> option_warnings(const Value& options,
                                                            NodeId nodes) const;
     /// Returns the links between the members, in the form of `Topology::to_value`.
     [[nodiscard]] Value topology(const Value& options, NodeId nodes) const;
-    /// Creates a cluster at time 0.
+    /// Creates a cluster at time 0. If `config` has the entry "labels", all nodes in `options`, in
+    /// `config` and in later actions are named by these labels.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;
     /// Returns a factory that creates runners. A runner executes trials of `experiment`, where each
@@ -57,7 +58,8 @@ class CatalogEntry {
     static constexpr NodeId small = 64;
 
     [[nodiscard]] std::shared_ptr<const void> read_options(const Value& options, NodeId nodes,
-                                                           NodeId limit) const;
+                                                           NodeId limit,
+                                                           const NodeLabels& labels = {}) const;
 
     const AnyProtocol* protocol_;
     const AnyProtocol* large_;

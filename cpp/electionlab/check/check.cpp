@@ -136,8 +136,7 @@ void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>&
             find_nodes(field.type == FieldType::list ? field.fields[0] : field, item, found);
         }
     } else if (const auto* number = value.get_if<std::int64_t>()) {
-        const bool is_id = field.high == std::numeric_limits<NodeId>::max();
-        if (is_id || field.type == FieldType::node_list) {
+        if (field.is_node() || field.type == FieldType::node_list) {
             found.push_back(static_cast<NodeId>(*number));
         }
     }

@@ -54,7 +54,7 @@ Value decode_any(const std::int64_t*& at) {
 Value decode_field(const FieldInfo& info, const std::int64_t*& at) {
     switch (info.type) {
         case FieldType::integer:
-            return *at++;
+            return info.is_node() ? Value(static_cast<NodeId>(*at++)) : Value(*at++);
         case FieldType::boolean:
             return *at++ != 0;
         case FieldType::enumeration:
@@ -76,7 +76,7 @@ Value decode_field(const FieldInfo& info, const std::int64_t*& at) {
             Value::List list;
             for (std::int64_t left = *at++; left > 0; --left) {
                 list.push_back(info.type == FieldType::list ? decode_field(info.fields.front(), at)
-                                                            : Value(*at++));
+                                                            : Value(static_cast<NodeId>(*at++)));
             }
             return list;
         }

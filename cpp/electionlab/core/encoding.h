@@ -52,6 +52,11 @@ struct FieldInfo {
     std::int64_t low = INT64_MIN;
     std::int64_t high = INT64_MAX;
 
+    /// Whether the field's type is `NodeId`.
+    [[nodiscard]] bool is_node() const {
+        return type == FieldType::integer && high == std::numeric_limits<NodeId>::max();
+    }
+
     friend bool operator==(const FieldInfo&, const FieldInfo&) = default;
 };
 

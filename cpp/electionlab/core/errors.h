@@ -15,11 +15,17 @@ namespace electionlab {
 class InvalidArgument : public std::invalid_argument {
  public:
     using std::invalid_argument::invalid_argument;
+    InvalidArgument(const std::string& name, const std::string& value, const std::string& rule)
+        : std::invalid_argument(name + "=" + value + ": " + rule), parameter(name), allowed(rule) {}
+
+    /// The parts of the message around the value. They are empty if it was given as one text.
+    std::string parameter;
+    std::string allowed;
 };
 
 [[noreturn]] inline void invalid(const std::string& parameter, const std::string& value,
                                  const std::string& allowed) {
-    throw InvalidArgument(parameter + "=" + value + ": " + allowed);
+    throw InvalidArgument(parameter, value, allowed);
 }
 
 /// The exception for a bug in the engine. The engine throws it instead of aborting, so that the

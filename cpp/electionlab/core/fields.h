@@ -10,7 +10,8 @@
 // `check_fields<VoteReply>()` fails to compile if a member is missing from the list or has an
 // unsupported type. A field can be an integer, a bool, an enumeration, a `Duration` or `Instant`,
 // an `IdList` or `NodeSet`, a `std::string`, a `LogValue`, another struct with EL_FIELDS, or a
-// `std::optional` or `std::vector` of any of these.
+// `std::optional` or `std::vector` of any of these. A `NodeId` (`std::uint32_t`) must hold a node,
+// because users see it as that node's label.
 #pragma once
 
 #include <concepts>
@@ -240,7 +241,7 @@ Value to_value(const T& value) {
         return dict;
     } else if constexpr (NamedEnum<T>) {
         return enum_name(value);
-    } else if constexpr (std::same_as<T, bool>) {
+    } else if constexpr (std::same_as<T, bool> || std::same_as<T, NodeId>) {
         return value;
     } else if constexpr (std::integral<T>) {
         return static_cast<std::int64_t>(value);

@@ -22,7 +22,8 @@ class Value {
     Value(bool v) : data_(v) {}
     Value(int v) : data_(std::int64_t{v}) {}
     Value(std::int64_t v) : data_(v) {}
-    Value(std::uint32_t v) : data_(std::int64_t{v}) {}
+    /// `std::uint32_t` is the type `NodeId`, so this constructor makes a node id (see `is_node`).
+    Value(std::uint32_t v) : data_(std::int64_t{v}), is_node_(true) {}
     Value(std::uint64_t v) : data_(static_cast<std::int64_t>(v)) {}
     Value(double v) : data_(v) {}
     Value(const char* v) : data_(std::string(v)) {}
@@ -40,6 +41,9 @@ class Value {
 
     [[nodiscard]] const auto& data() const { return data_; }
     [[nodiscard]] bool is_null() const { return std::holds_alternative<std::monostate>(data_); }
+    /// Whether this integer is a node id, which users see as the node's label (see node_labels.h).
+    /// Comparisons and `to_json` treat a node id like any other integer.
+    [[nodiscard]] bool is_node() const { return is_node_; }
     template <class T>
     [[nodiscard]] const T* get_if() const {
         return std::get_if<T>(&data_);
@@ -61,6 +65,7 @@ class Value {
 
  private:
     std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Dict> data_;
+    bool is_node_ = false;
 };
 
 /// Reads the entries of a dictionary that a caller has given, and rejects unknown keys.

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "electionlab/core/ids.h"
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/effects.h"
@@ -151,7 +152,9 @@ class AnyProtocol {
     // --- only for a protocol that has a log ---
     /// Returns the entries of the node's log, each as a dictionary with the keys index, term,
     /// label, committed, applied and snapshot.
-    [[nodiscard]] virtual Value log(const void* /*state*/) const { return {}; }
+    [[nodiscard]] virtual Value log(const void* /*state*/, const NodeLabels& = {}) const {
+        return {};
+    }
     /// Clears the memory of a crashed node, except for its ghost state. The ghost state is history
     /// that only the safety checks of the replicated log read. Before this call, the caller must
     /// reset the node's disk to the contents that survived the crash.

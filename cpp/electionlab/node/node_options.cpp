@@ -1,7 +1,6 @@
 #include "electionlab/node/node_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 namespace electionlab {
@@ -85,14 +84,13 @@ OptionsByNode ClusterOptions::read(const Value& by_node) const {
     const std::vector<std::string> names = services();
     const NodeId actors = members + static_cast<NodeId>(names.size());
     for (const auto& [key, changes] : *by_node.get_if<Value::Dict>()) {
-        NodeId node = no_node;
-        const char* const end = key.data() + key.size();
-        if (std::from_chars(key.data(), end, node).ptr != end) {
+        NodeId node = labels.find_key(key, actors);
+        if (node == no_node) {
             const auto service = std::find(names.begin(), names.end(), key) - names.begin();
             node = members + 1 + static_cast<NodeId>(service);
         }
-        if (node < 1 || node > actors) {
-            std::string allowed = "must be a node from 1 to " + std::to_string(actors);
+        if (node > actors) {
+            std::string allowed = labels.must_be_a_node(actors);
             for (const std::string& service : names) {
                 allowed += ", or '" + service + "'";
             }

@@ -25,6 +25,7 @@ struct ClusterOptions {
     const AnyProtocol* protocol = nullptr;
     const void* options = nullptr;
     NodeId members = 0;
+    NodeLabels labels{};
 
     /// The names of the services, such as a lease manager. A service is a simulated node that is
     /// not a member of the cluster. The ids of the services follow those of the members.

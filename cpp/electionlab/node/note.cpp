@@ -29,15 +29,17 @@ struct NoteField {
 
 std::string_view Note::id() const { return *format == '[' ? name_at(format + 1) : "free_text"; }
 
-std::string Note::sentence() const {
+std::string Note::sentence(const NodeLabels& labels) const {
     std::string out;
     const std::int64_t* value = values;
     for (const char* at = sentence_of(format); *at != '\0'; ++at) {
         if (*at != '{' || *++at == '{') {
             out += *at;
         } else {
-            out += detail::is_log_value(detail::end_of_name(at)) ? LogValue(*value).label()
-                                                                 : std::to_string(*value);
+            const char* const type = detail::end_of_name(at);
+            out += detail::is_log_value(type) ? LogValue(*value).label()
+                   : *type == ':'             ? labels.text(static_cast<NodeId>(*value))
+                                              : std::to_string(*value);
             ++value;
             at += std::string_view(at).find('}');
         }
@@ -54,6 +56,8 @@ EL_SMALL void Note::add_to(Value::Dict& row) const {
             fields[count] = {name, at[name.size()] == ':', values[count]};
             if (detail::is_log_value(at + name.size())) {
                 fields[count] = {name, false, LogValue(values[count]).to_value()};
+            } else if (fields[count].is_node) {
+                fields[count].value = static_cast<NodeId>(values[count]);
             }
             ++count;
         }

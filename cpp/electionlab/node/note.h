@@ -22,6 +22,7 @@
 #include <type_traits>
 
 #include "electionlab/core/ids.h"
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/value.h"
 
 namespace electionlab {
@@ -121,7 +122,7 @@ struct Note {
     [[nodiscard]] std::string_view id() const;
     /// Returns the note's text with the field values filled in, for example "grants its vote in
     /// term 3 to node 2".
-    [[nodiscard]] std::string sentence() const;
+    [[nodiscard]] std::string sentence(const NodeLabels& labels = {}) const;
     /// Adds this note to `row`, a dictionary that becomes one entry of a trace file. The key `note`
     /// holds the note's id, `fields` holds the field values, and `node_fields` names the fields
     /// that are node ids. Keys with empty values are left out. The fields are sorted by name, so

@@ -11,6 +11,7 @@
 //         std::vector<std::string> warnings() const;  // optional: about dubious values
 //         void prepare(NodeId nodes);   // optional: precomputes lookup tables
 //         static constexpr std::array cluster_wide{"topology"};  // optional: see OptionScope
+//         static constexpr std::array per_node{"logs"};          // optional: see OptionInfo
 //         static constexpr std::array live{"pre_vote"};          // optional: see OptionScope
 //     };
 #pragma once
@@ -58,6 +59,11 @@ struct OptionInfo {
     /// The allowed values, if the type is "choice" or "mutations".
     std::vector<std::string> choices;
     OptionScope scope = OptionScope::restart;
+    /// Whether the option is a list of nodes, or of structs that consist of nodes. Users write the
+    /// nodes' labels there.
+    bool names_nodes = false;
+    /// Whether the option is a list with one entry per node, as `Options::per_node` declares.
+    bool per_node = false;
 };
 
 namespace detail {
@@ -89,6 +95,9 @@ Value option_value(const T& option) {
         return Value::List{option.min.to_ms(), option.max.to_ms()};
     } else if constexpr (std::floating_point<T>) {
         return option;
+    } else if constexpr (std::same_as<T, NodeId>) {
+        // A single number of this type is a count, such as a graph's diameter.
+        return std::int64_t{option};
     } else {
         return to_value(option);
     }
@@ -251,23 +260,27 @@ template <class Options>
 EL_SMALL std::vector<OptionInfo> option_infos() {
     std::vector<OptionInfo> infos;
     const Options defaults;
-    Options::describe(defaults,
-                      [&](std::string_view name, const auto& option, std::string_view doc) {
-                          using T = std::remove_cvref_t<decltype(option)>;
-                          OptionInfo info{std::string(name),
-                                          detail::option_type<T>(),
-                                          detail::option_value(option),
-                                          std::string(doc),
-                                          {}};
-                          if constexpr (NamedEnum<T>) {
-                              info.choices = field_info<T>("").names;
-                          } else if constexpr (requires { typename T::Choice; }) {
-                              info.choices = field_info<typename T::Choice>("").names;
-                          }
-                          infos.push_back(std::move(info));
-                      });
+    Options::describe(
+        defaults, [&](std::string_view name, const auto& option, std::string_view doc) {
+            using T = std::remove_cvref_t<decltype(option)>;
+            OptionInfo info{std::string(name),
+                            detail::option_type<T>(),
+                            detail::option_value(option),
+                            std::string(doc),
+                            {}};
+            if constexpr (NamedEnum<T>) {
+                info.choices = field_info<T>("").names;
+            } else if constexpr (requires { typename T::Choice; }) {
+                info.choices = field_info<typename T::Choice>("").names;
+            }
+            info.names_nodes = NodeIds<T> || requires { T::value_type::consists_of_nodes; };
+            infos.push_back(std::move(info));
+        });
     for (OptionInfo& info : infos) {
         info.scope = detail::option_scope<Options>(info);
+        if constexpr (requires { Options::per_node; }) {
+            info.per_node = std::ranges::count(Options::per_node, info.name) > 0;
+        }
     }
     return infos;
 }

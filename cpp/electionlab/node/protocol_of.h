@@ -224,9 +224,10 @@ class ProtocolOf final : public AnyProtocol {
         return std::nullopt;
     }
 
-    Value log([[maybe_unused]] const void* state) const override {
+    Value log([[maybe_unused]] const void* state,
+              [[maybe_unused]] const NodeLabels& labels) const override {
         if constexpr (has_log) {
-            return P::Logs::show(of(state));
+            return P::Logs::show(of(state), labels);
         }
         return {};
     }

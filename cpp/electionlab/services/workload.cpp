@@ -424,7 +424,9 @@ class WithWorkload final : private Types, public AnyProtocol {
                                            states.inner(CombinedType<OwnDisk>::own_size),
                                            views.first(views.size() - 1), members);
     }
-    Value log(const void* state) const override { return election_.log(disks.election(state)); }
+    Value log(const void* state, const NodeLabels& labels) const override {
+        return election_.log(disks.election(state), labels);
+    }
     const Configuration* configuration(const void* state) const override {
         return election_.configuration(disks.election(state));
     }

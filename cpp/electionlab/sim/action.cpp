@@ -1,7 +1,6 @@
 #include "electionlab/sim/action.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "electionlab/core/errors.h"
@@ -33,9 +32,8 @@ NodeId read_node(const Value& value, const ActionScope& scope, const std::string
         const auto* text = value.get_if<std::string>();
         return text != nullptr && *text == known;
     };
-    if (const auto* node = value.get_if<std::int64_t>();
-        node != nullptr && *node >= 1 && *node <= scope.actors) {
-        return static_cast<NodeId>(*node);
+    if (const NodeId node = scope.labels().find(value, scope.actors); node != no_node) {
+        return node;
     }
     for (int t = 1; t <= static_cast<int>(targets); ++t) {
         if (is_named(enum_name(static_cast<Target>(t)))) {
@@ -48,7 +46,7 @@ NodeId read_node(const Value& value, const ActionScope& scope, const std::string
         }
     }
     invalid(name, show(value),
-            "must be a node from 1 to " + std::to_string(scope.actors) +
+            scope.labels().must_be_a_node(scope.actors) +
                 (named.empty() ? "" : ", or" + named.substr(1)) +
                 (targets == Targets::untriggered
                      ? "; 'trigger' is only allowed in an action that 'when' applies immediately"
@@ -84,12 +82,13 @@ void read_groups(Action& action, const Value& value, const ActionScope& scope, T
     }
 }
 
-void refuse_shared_nodes(const Action& action, const std::string& name) {
+void refuse_shared_nodes(const Action& action, const ActionScope& scope, const std::string& name) {
     std::vector<NodeId> seen;
     for (const auto& group : action.groups) {
         for (const NodeId node : group) {
             if (std::find(seen.begin(), seen.end(), node) != seen.end()) {
-                invalid(name, show(node_value(node)), "a node must not be in two groups");
+                invalid(name, show(scope.labels().labelled(node_value(node))),
+                        "a node must not be in two groups");
             }
             seen.push_back(node);
             Watchdog::poll();
@@ -143,27 +142,59 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Returns a copy of `fields` in which node ids are limited to the nodes of this cluster. Validation
-// then rejects any other id.
-std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
-    for (FieldInfo& field : fields) {
-        const bool is_node = field.high == std::numeric_limits<NodeId>::max();
-        if (field.type == FieldType::integer && is_node) {
-            field.low = least;
-            field.high = actors;
-        } else if (field.type == FieldType::node_list) {
-            field.high = std::min<std::int64_t>(field.high, actors);
-        }
-        field.fields = within(std::move(field.fields), least, actors);
+// Returns `value` with node ids in the fields that hold nodes. Throws `InvalidArgument` for an
+// unknown node. Other mistakes are left for `check_value`. If `may_be_none` is set, a field that
+// holds a single node may also say that there is none.
+EL_SMALL Value with_node_ids(const FieldInfo& field, const Value& value, const ActionScope& scope,
+                             const std::string& name, bool may_be_none) {
+    const NodeLabels& labels = scope.labels();
+    if (field.is_node()) {
+        const bool is_none = value.is_null() || (labels.are_ids() && value == Value(0));
+        return may_be_none && is_none ? no_node : labels.read(value, scope.actors, name);
     }
-    return fields;
+    if (field.type == FieldType::optional) {
+        return value.is_null() ? value
+                               : with_node_ids(field.fields[0], value, scope, name, may_be_none);
+    }
+    if (const auto* list = value.get_if<Value::List>();
+        list != nullptr && (field.type == FieldType::list || field.type == FieldType::node_list)) {
+        Value::List items;
+        for (const Value& item : *list) {
+            items.push_back(field.type == FieldType::list
+                                ? with_node_ids(field.fields[0], item, scope, name, may_be_none)
+                                : Value(labels.read(item, scope.actors, name)));
+        }
+        return items;
+    }
+    const auto* dict = value.get_if<Value::Dict>();
+    if (dict == nullptr || field.type != FieldType::record) {
+        return value;
+    }
+    Value::Dict items = *dict;
+    for (auto& [key, item] : items) {
+        const auto inner = std::ranges::find(field.fields, key, &FieldInfo::name);
+        if (inner != field.fields.end()) {
+            item = with_node_ids(*inner, item, scope, name + "." + key, may_be_none);
+        }
+    }
+    return items;
+}
+
+// Validates the fields of a `send` or `set_state` action, and replaces labels in them with ids.
+void read_fields(Action& action, const std::string& name, const std::vector<FieldInfo>& fields,
+                 const ActionScope& scope) {
+    const FieldInfo record{name, FieldType::record, {}, fields};
+    action.fields = with_node_ids(record, action.fields, scope, name, true);
+    check_value(record, action.fields, name);
 }
 
 void read_command(Action& action, Reader& in, const ActionScope& scope) {
     action.command = in.text("command", "");
-    std::vector<KindInfo> kinds = description_of(scope).commands;
-    for (KindInfo& kind : kinds) {
-        kind.fields = within(std::move(kind.fields), 1, scope.actors);
+    const std::vector<KindInfo>& kinds = description_of(scope).commands;
+    if (const auto kind = std::ranges::find(kinds, action.command, &KindInfo::name);
+        kind != kinds.end()) {
+        action.fields = with_node_ids({"", FieldType::record, {}, kind->fields}, action.fields,
+                                      scope, kind->name, false);
     }
     try {
         check_command(kinds, action.command, action.fields);
@@ -187,13 +218,12 @@ void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) 
     if (kind.is_dynamic()) {
         return (void)Reader(action.fields, kind.name);
     }
-    check_value({kind.name, FieldType::record, {}, within(kind.fields, 0, scope.actors)},
-                action.fields, kind.name);
+    read_fields(action, kind.name, kind.fields, scope);
 }
 
 // Validates the fields of a `set_state` action. The fields of a protocol written in Python are not
 // checked here, because they are unknown until the protocol runs.
-void check_state(const Action& action, const ActionScope& scope) {
+void read_state(Action& action, const ActionScope& scope) {
     std::vector<FieldInfo> all;
     for (const auto* part : {&description_of(scope).disk, &description_of(scope).memory}) {
         const bool with_workload = !part->empty() && part->front().name == "election";
@@ -206,8 +236,7 @@ void check_state(const Action& action, const ActionScope& scope) {
         invalid("set_state", "nothing", "needs a field of the node's state and its new value");
     }
     if (!all.empty()) {
-        check_value({"set_state", FieldType::record, {}, within(std::move(all), 0, scope.actors)},
-                    action.fields, "set_state");
+        read_fields(action, "set_state", all, scope);
     }
 }
 
@@ -222,7 +251,7 @@ void read_new_options(Action& action, Reader& in, const ActionScope& scope) {
 Condition read_condition(const Value& value, const ActionScope& scope, const std::string& name) {
     Reader in(value, name);
     Condition condition;
-    if (const Value& node = in.take("node"); !node.is_null() && !(node == Value(0))) {
+    if (const Value& node = in.take("node"); !node.is_null()) {
         condition.node = read_node(node, scope, in.name("node"), Targets::leader);
     }
     if (!in.take("message").is_null()) {
@@ -347,7 +376,7 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
             break;
         case ActionKind::partition:
             read_groups(action, in.take("groups"), scope, targets);
-            refuse_shared_nodes(action, "partition.groups");
+            refuse_shared_nodes(action, scope, "partition.groups");
             break;
         case ActionKind::set_link:
             action.link = in.take("link");
@@ -402,7 +431,7 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
             read_message_to_send(action, in, scope);
             break;
         case ActionKind::set_state:
-            check_state(action, scope);
+            read_state(action, scope);
             break;
         case ActionKind::set_options:
             read_new_options(action, in, scope);
@@ -484,8 +513,10 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
 
 }  // namespace
 
-ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members) {
-    const ClusterOptions cluster{&protocol, options, members};
+ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members,
+                     const NodeLabels& labels) {
+    ClusterOptions cluster{&protocol, options, members};
+    cluster.labels = labels.with_services(cluster.services());
     ActionScope scope{members, &protocol.describe(), cluster.services(), cluster};
     scope.actors += static_cast<NodeId>(scope.services.size());
     return scope;
@@ -641,9 +672,10 @@ Value Action::to_value() const {
             add("do", inner->to_value());
             break;
         case ActionKind::when: {
-            Value::Dict when{{"node", node_value(condition.node)},
-                             {"epoch", condition.epoch},
-                             {"occurrence", condition.occurrence}};
+            Value::Dict when{
+                {"node", condition.node == no_node ? Value() : node_value(condition.node)},
+                {"epoch", condition.epoch},
+                {"occurrence", condition.occurrence}};
             if (condition.role) {
                 when.emplace_back("role", enum_name(*condition.role));
             }

@@ -188,9 +188,13 @@ struct ActionScope {
     /// order of their node ids.
     std::vector<std::string> services{};
     ClusterOptions options{};
+
+    [[nodiscard]] const NodeLabels& labels() const { return options.labels; }
 };
 /// Returns the `ActionScope` of a cluster with this protocol, these options and this many members.
-ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members);
+/// `labels` covers the members, and the scope's labels also cover the services.
+ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members,
+                     const NodeLabels& labels = {});
 
 /// Parses an action such as {"action": "crash", "node": 3}. Throws `InvalidArgument` for a bad
 /// entry.
@@ -199,7 +203,7 @@ Action action_from_value(const Value& value, const ActionScope& scope);
 /// condition as `name`.
 Condition condition_from_value(const Value& value, const ActionScope& scope,
                                const std::string& name);
-/// Parses a node, given by its number or by the name of a service.
+/// Parses a node, given by its label or by the name of a service.
 NodeId node_from_value(const Value& value, const ActionScope& scope, const std::string& name);
 /// Parses a node or a list of nodes.
 std::vector<NodeId> nodes_from_value(const Value& value, const ActionScope& scope,

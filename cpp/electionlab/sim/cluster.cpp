@@ -13,12 +13,12 @@ Value since(Instant start, Instant t) {
 
 }  // namespace
 
-NodeId find_node(const Cluster& cluster, const Value& node) {
+NodeId find_node(const Cluster& cluster, const Value& node, const std::string& name) {
     if (!(node == Value("leader"))) {
-        return node_from_value(node, cluster.scope(), "node");
+        return node_from_value(node, cluster.scope(), name);
     }
     if (cluster.leader() == no_node) {
-        invalid("node", "'leader'", "nobody leads");
+        invalid(name, "'leader'", "nobody leads");
     }
     return cluster.leader();
 }

@@ -98,6 +98,8 @@ class Cluster {
     [[nodiscard]] virtual std::string actor_kind(NodeId node) const = 0;
     /// The nodes, messages and timers that an action may refer to in this cluster.
     [[nodiscard]] virtual const ActionScope& scope() const = 0;
+    /// The labels by which the user knows the nodes.
+    [[nodiscard]] const NodeLabels& labels() const { return scope().labels(); }
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
     [[nodiscard]] virtual std::vector<PendingEvent> pending() const = 0;
@@ -141,9 +143,9 @@ class Cluster {
     unsigned long user = 0;
 };
 
-/// Parses a node number, the name of a service, or 'leader'. Throws `InvalidArgument` if 'leader'
+/// Parses a node's label, the name of a service, or 'leader'. Throws `InvalidArgument` if 'leader'
 /// is given while the cluster has no leader.
-NodeId find_node(const Cluster& cluster, const Value& node);
+NodeId find_node(const Cluster& cluster, const Value& node, const std::string& name = "node");
 /// Converts the measurements of a run, such as the time without a leader, to the dictionary that
 /// Python exposes as `metrics`. A key that holds a time ends in its unit, as in `elapsed_ms`.
 Value measures_to_value(const Monitor& monitor, Instant now);

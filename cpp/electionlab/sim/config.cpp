@@ -48,13 +48,13 @@ void refuse_before_start(const Action& action) {
     const std::string kind(enum_name(action.kind));
     if (action.target != Target::node) {
         refuse("'" + kind + " " + std::string(enum_name(action.target)) + "'",
-               "no node is up yet, so give the node's number");
+               "no node is up yet, so name the node itself");
     }
     for (const auto& group : action.groups) {
         for (const NodeId node : group) {
             if (target_of(node) != Target::node) {
                 refuse("'" + kind + " " + std::string(enum_name(target_of(node))) + "'",
-                       "no node is up yet, so give the node's number");
+                       "no node is up yet, so name the node itself");
             }
         }
     }
@@ -130,7 +130,7 @@ Value NodeConfig::to_value() const {
                                         static_cast<double>(clock_drift_max_ppb) / 1e3}},
         {"monotonic_clock", monotonic_clock}};
     if (timeout_seed != 0) {
-        fields.emplace_back("timeout_seed", timeout_seed);
+        fields.emplace_back("timeout_seed", std::int64_t{timeout_seed});
     }
     return fields;
 }
@@ -184,7 +184,7 @@ Value SimulationConfig::to_value() const {
     if (!options.empty()) {
         Value::Dict by_node;
         for (const auto& [node, own] : options) {
-            by_node.emplace_back(std::to_string(node), own.given);
+            by_node.emplace_back(labels.text(node), own.given);
         }
         dict.emplace_back("options", std::move(by_node));
     }
@@ -204,13 +204,18 @@ Value SimulationConfig::to_value() const {
     if (!draws.empty()) {
         dict.emplace_back("draws", draws_to_value(draws));
     }
-    return dict;
+    if (!labels.are_ids()) {
+        dict.emplace_back("labels", electionlab::to_value(labels.order()));
+    }
+    return labels.labelled(dict);
 }
 
 SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members,
                                               const ActionScope& scope) {
     Reader in(value, "");
     SimulationConfig config;
+    in.take("labels");
+    config.labels = scope.labels();
     config.seed = static_cast<std::uint64_t>(in.integer("seed", 0, 0, INT64_MAX));
     config.trial = static_cast<std::uint64_t>(in.integer("trial", 0, 0, INT64_MAX));
     config.network = Network::from_value(in.take("network"), scope);
@@ -237,12 +242,15 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
                   [](const auto& a, const auto& b) { return a.first < b.first; });
         for (std::size_t i = 1; i < config.nodes.size(); ++i) {
             if (config.nodes[i].first == config.nodes[i - 1].first) {
-                invalid("nodes.node", std::to_string(config.nodes[i].first), "is given twice");
+                invalid("nodes.node", show(config.labels.label(config.nodes[i].first)),
+                        "is given twice");
             }
         }
     }
     config.options = scope.options.read(in.take("options"));
-    config.initial_leader = static_cast<NodeId>(in.integer("initial_leader", 0, 0, members));
+    if (const Value& leader = in.take("initial_leader"); !leader.is_null()) {
+        config.initial_leader = config.labels.read(leader, members, "initial_leader");
+    }
     if (const Value& actions = in.take("actions"); !actions.is_null()) {
         const auto* list = actions.get_if<Value::List>();
         if (list == nullptr) {

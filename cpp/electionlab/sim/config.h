@@ -51,6 +51,8 @@ struct NodeConfig {
 };
 
 struct SimulationConfig {
+    /// The labels by which the user knows the nodes. They have no effect on the run.
+    NodeLabels labels;
     std::uint64_t seed = 0;
     std::uint64_t trial = 0;
     Network network;
@@ -78,7 +80,8 @@ struct SimulationConfig {
     [[nodiscard]] const NodeConfig& node(NodeId id) const;
     [[nodiscard]] Value to_value() const;
     /// Parses a configuration. If an entry is invalid, it throws an `InvalidArgument` that names
-    /// the entry, its value and the allowed values.
+    /// the entry, its value and the allowed values. The caller must already have read the entry
+    /// "labels" into `scope`.
     static SimulationConfig from_value(const Value& value, NodeId members,
                                        const ActionScope& scope);
 };

@@ -194,13 +194,13 @@ void Monitor::on_never_started(NodeId node, Instant now, std::span<const View> v
     update_agreement(views, now);
 }
 
-std::string Monitor::why_not_agreed(std::span<const View> views) const {
+std::string Monitor::why_not_agreed(std::span<const View> views, const NodeLabels& labels) const {
     const auto list = [&](const auto& belongs) {
         std::string nodes;
         NodeId count = 0;
         for (NodeId node = 1; node <= members_; ++node) {
             if (belongs(node)) {
-                nodes += (count++ == 0 ? " " : ", ") + std::to_string(node);
+                nodes += (count++ == 0 ? " " : ", ") + labels.text(node);
             }
         }
         return std::pair((count == 1 ? "node" : "nodes") + nodes, count);

@@ -18,6 +18,7 @@
 #include "electionlab/core/copied_list.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/core/inlining.h"
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/configuration.h"
@@ -172,7 +173,8 @@ class Monitor {
     [[nodiscard]] bool agreed() const { return agreed_; }
     /// Explains why the members do not agree on one leader. It assumes that some node acts as
     /// leader.
-    [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
+    [[nodiscard]] std::string why_not_agreed(std::span<const View> views,
+                                             const NodeLabels& labels = {}) const;
     /// Returns the time from the last fault until all live members followed one leader. If there
     /// was no fault, the time counts from the start of the run. Returns nullopt if the live members
     /// do not currently follow one leader.

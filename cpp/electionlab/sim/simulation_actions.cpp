@@ -68,7 +68,7 @@ void Simulation::validate_action(const Action& action) {
             break;
         case ActionKind::start:
             if (action.target == Target::node && find_start(node) == no_slot) {
-                invalid("node", std::to_string(node),
+                invalid("node", show(config_->labels.label(node)),
                         "has already started, or crashed before it could start");
             }
             break;
@@ -81,7 +81,7 @@ void Simulation::validate_action(const Action& action) {
             if (action.target != Target::node) {
                 node = resolve(action.target, action.kind, no_node, nullptr);
             }
-            const std::string who = std::to_string(node);
+            const std::string who = config_->labels.text(node);
             if (node == no_node) {
                 throw_no_such_node(action.target);
             }
@@ -101,10 +101,11 @@ void Simulation::validate_action(const Action& action) {
                        !layout_.has(node, action.timer, action.about) ||
                        (action.kind == ActionKind::fire &&
                         !timers_.armed(slot_of(node, action.timer, action.about)))) {
-                invalid(
-                    "timer", timer,
-                    (action.about == no_node ? "" : "about " + std::to_string(action.about) + " ") +
-                        "is not armed at node " + who);
+                invalid("timer", timer,
+                        (action.about == no_node
+                             ? ""
+                             : "about " + config_->labels.text(action.about) + " ") +
+                            "is not armed at node " + who);
             }
             break;
         }

@@ -54,9 +54,11 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
         if (own.is_quorum(can_vote)) {
             return "";
         }
-        why = "node " + std::to_string(node) + " needs a majority of the voters " +
-              (own.is_joint() ? show(to_value(own.old_voters)) + " and of " : "") +
-              show(to_value(own.voters)) + ", but too few of them can vote";
+        why =
+            "node " + config_->labels.text(node) + " needs a majority of the voters " +
+            (own.is_joint() ? show(config_->labels.labelled(to_value(own.old_voters))) + " and of "
+                            : "") +
+            show(config_->labels.labelled(to_value(own.voters))) + ", but too few of them can vote";
     }
     return std::string(impossible) + why;
 }
@@ -134,7 +136,7 @@ EL_SMALL std::string Simulation::why_no_leader() const {
         if (!is_up(view(service))) {
             return std::string(impossible) + "the service is " +
                    (slots_[service - 1].paused ? "paused" : "down") + " (node " +
-                   std::to_string(service) + ")";
+                   config_->labels.text(service) + ")";
         }
     }
     if (!network_.may_be_partitioned()) {
@@ -248,8 +250,8 @@ EL_SMALL std::string Simulation::what_hinders() const {
     for (NodeId node = 1; candidacies == 0 && node <= members_; ++node) {
         const NodeId followed = is_up(view(node)) ? view(node).leader : no_node;
         if (followed != no_node && followed <= members_ && is_up(view(followed))) {
-            return "no node has run for election yet; node " + std::to_string(node) +
-                   " still follows node " + std::to_string(followed) +
+            return "no node has run for election yet; node " + config_->labels.text(node) +
+                   " still follows node " + config_->labels.text(followed) +
                    ", which is up but does not lead";
         }
     }
@@ -292,7 +294,7 @@ EL_SMALL Diagnosis Simulation::explain() const {
     }
     Diagnosis found;
     if (!monitor_.agreed()) {
-        found = {State::disputed, monitor_.why_not_agreed(views())};
+        found = {State::disputed, monitor_.why_not_agreed(views(), config_->labels)};
     }
     // Name one leader that is cut off, preferably the one that `leader()` returns.
     NodeId cut_off = no_node;
@@ -306,8 +308,8 @@ EL_SMALL Diagnosis Simulation::explain() const {
         }
     }
     if (cut_off != no_node) {
-        found.reason += (found.reason.empty() ? "node " : ", and node ") + std::to_string(cut_off) +
-                        " cannot reach " + what;
+        found.reason += (found.reason.empty() ? "node " : ", and node ") +
+                        config_->labels.text(cut_off) + " cannot reach " + what;
         found.state = cut_off == leader() ? State::cut_off : found.state;
     }
     return found;

@@ -220,7 +220,7 @@ void Simulation::throw_no_such_message(const Action& which) const {
         for (std::uint32_t slot = inbox.first; slot != no_slot; slot = bodies_[slot].next) {
             if (is_it(slot)) {
                 invalid("message", shown,
-                        "has arrived at node " + std::to_string(bodies_[slot].to) +
+                        "has arrived at node " + config_->labels.text(bodies_[slot].to) +
                             ", where it is queued");
             }
         }
@@ -228,7 +228,7 @@ void Simulation::throw_no_such_message(const Action& which) const {
     for (const QueueKey& key : held_messages_) {
         if (is_it(key.slot())) {
             invalid("message", shown,
-                    "has not left node " + std::to_string(bodies_[key.slot()].from) +
+                    "has not left node " + config_->labels.text(bodies_[key.slot()].from) +
                         ", which is paused");
         }
     }

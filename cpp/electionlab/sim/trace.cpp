@@ -208,13 +208,13 @@ std::string_view in_words(WaitReason reason) {
 }  // namespace
 
 std::string Trace::text_of(const TraceRow& row) const {
-    std::string text = row.text < 0 ? "" : note_of(row).sentence();
+    std::string text = row.text < 0 ? "" : note_of(row).sentence(labels_);
     if (row.kind == RowKind::violation) {
         text.insert(0, text.empty() ? "" : ": ");
         text.insert(0, texts_[static_cast<std::size_t>(row.body)]);
     } else if (row.kind == RowKind::action) {
-        const std::string arguments =
-            arguments_in_words(static_cast<ActionKind>(row.detail), action_of(row));
+        const std::string arguments = arguments_in_words(static_cast<ActionKind>(row.detail),
+                                                         labels_.labelled(action_of(row)));
         text += text.empty() || arguments.empty() ? "" : " ";
         text += arguments;
     }
@@ -224,19 +224,19 @@ std::string Trace::text_of(const TraceRow& row) const {
 std::string Trace::line(const TraceRow& row) const {
     char stamp[64];
     std::snprintf(stamp, sizeof stamp, "%11.3f ms  ", row.at.to_ms());
-    const std::string who = row.node == no_node ? "cluster" : "node " + std::to_string(row.node);
+    const std::string who = row.node == no_node ? "cluster" : "node " + labels_.text(row.node);
     const auto describe_message = [&] {
         std::string out =
             row.message_kind < 0
                 ? "a message"
                 : description_->messages[static_cast<std::size_t>(row.message_kind)].name;
-        const Value fields = message_of(row);
+        const Value fields = labels_.labelled(message_of(row));
         if (const auto* dict = fields.get_if<Value::Dict>(); dict != nullptr && !dict->empty()) {
             out += "(" + in_words(fields) + ")";
         }
         return out;
     };
-    const std::string sender = "node " + std::to_string(row.peer);
+    const std::string sender = "node " + labels_.text(row.peer);
     const auto its_timer = [&] {
         return "its " + description_->timers[static_cast<std::size_t>(row.timer)] + " timer" +
                (row.peer == no_node ? "" : " for " + sender);
@@ -263,7 +263,7 @@ std::string Trace::line(const TraceRow& row) const {
             what = "  " + who + " is now " + std::string(enum_name(row.role)) +
                    epoch_suffix(description_->about, row.epoch) +
                    (row.leader != no_node && row.role != Role::leader
-                        ? ", follows " + std::to_string(row.leader)
+                        ? ", follows " + labels_.text(row.leader)
                         : "");
             break;
         case RowKind::write:
@@ -344,6 +344,10 @@ EL_SMALL void Trace::add_details(const TraceRow& row, Value::Dict& entry) const 
     if (row.text >= 0) {
         note_of(row).add_to(entry);
     }
+}
+
+std::string Trace::json(const TraceRow& row) const {
+    return labels_.labelled(entry(row)).to_json();
 }
 
 Value::Dict Trace::entry_with_text(const TraceRow& row) const {

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 from electionlab import _core, actions
 from electionlab._core import Event, PendingEvent
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, ranked
 from electionlab._util.validation import (
     end_of_span,
     milliseconds,
@@ -76,7 +77,7 @@ def make_config(
     machines: Mapping[Any, Machine] | None = None,
     options: OptionsByNode | None = None,
     write_mode: str = "blocking",
-    initial_leader: int | None = None,
+    initial_leader: NodeLike | None = None,
     actions: Iterable[Action] = (),
     one_leader_at_a_time: bool = False,
     seed: Any = None,
@@ -124,7 +125,7 @@ class Cluster(Interventions, _core.Cluster):
         protocol: The protocol to run, such as ``Raft(nodes=5)`` or a `UserProtocol`.
         network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
         machine: The disk, clock and processing settings of every node.
-        machines: Overrides ``machine`` for some nodes, by node number or service name.
+        machines: Overrides ``machine`` for some nodes, by label or service name.
         options: Overrides the protocol's options for some nodes, such as
             ``{2: {"pre_vote": True}}``. `set_options` changes them later.
         write_mode: What a node does during a durable write. With "blocking" it handles no events.
@@ -163,7 +164,7 @@ class Cluster(Interventions, _core.Cluster):
         machines: Mapping[Any, Machine] | None = None,
         options: OptionsByNode | None = None,
         write_mode: str = "blocking",
-        initial_leader: int | None = None,
+        initial_leader: NodeLike | None = None,
         actions: Iterable[Action] = (),
         resource: Resource | None = None,
         seed: Any = None,
@@ -202,6 +203,8 @@ class Cluster(Interventions, _core.Cluster):
                 f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(nodes=5), "
                 "or an object of a class derived from electionlab.UserProtocol"
             )
+        if not isinstance(protocol.nodes_as_given, int):
+            config = {**config, "labels": protocol.nodes_as_given}
         super().__init__(start[0], protocol.nodes, start[1], config, truth("record", record))
         self.protocol = protocol
         self.seed: int = config["seed"]
@@ -420,12 +423,12 @@ class Cluster(Interventions, _core.Cluster):
         wanted = (after, agreed, self._leader_id)
         if self._new_leader_id(wanted) or self._run(end, max_events, "never", None, None, wanted):
             self._last_action = None
-            return self._as_leader(self._new_leader_id(wanted))
+            return self._as_leader(self.labels[self._new_leader_id(wanted) - 1])
         ran_out = self.event_count - before >= max_events
         within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
         if not (elected := self._new_leader_id((after, False, wanted[2]))):
             return NoLeader(f"no new leader within {within}: {self.explain()}", self.now)
-        leader = self._as_leader(elected).node
+        leader = self.labels[elected - 1]
         others = [
             str(node.node)
             for node in self.nodes.values()
@@ -471,12 +474,9 @@ class Cluster(Interventions, _core.Cluster):
         return text + (f"; the run has violated {', '.join(broken)}" if broken else "")
 
     @property
-    def leader(self) -> int | None:
-        """The node that acts as leader, or None.
-
-        If several nodes act as leader, this is the one with the highest epoch.
-        """
-        return self._leader_id or None
+    def labels(self) -> Sequence[Label]:
+        """The labels of the members in sorted order, followed by those of the services."""
+        return ranked(self.protocol.nodes_as_given, self._services())
 
     # --- actions ----------------------------------------------------------------------------------
 
@@ -599,6 +599,7 @@ class Cluster(Interventions, _core.Cluster):
         stop the replay.
         """
         asked = recipe["protocol"]
+        nodes = recipe["config"].get("labels") or asked["nodes"]
         if asked["in_python"]:
             fits = isinstance(protocol, UserProtocol)
         else:
@@ -612,15 +613,15 @@ class Cluster(Interventions, _core.Cluster):
                     "that library first, with electionlab.protocols.load_protocol or "
                     "electionlab --load"
                 )
-            made = make_protocol(asked["name"], asked["nodes"], asked["options"])
+            made = make_protocol(asked["name"], nodes, asked["options"])
             # If the caller passed a protocol that equals the recorded one, use the caller's object.
             # It may be an instance of a subclass, whereas `made` never is.
             protocol = protocol if protocol == made else made
-        if not fits or (protocol.name, protocol.nodes) != (asked["name"], asked["nodes"]):
+        if not fits or (protocol.name, protocol.nodes_as_given) != (asked["name"], nodes):
             written = " written in Python" if asked["in_python"] else ""
             raise ValueError(
                 f"protocol={protocol!r}: the run used a protocol {asked['name']!r}{written} with "
-                f"{asked['nodes']} nodes; pass the same protocol"
+                f"nodes={nodes}; pass the same protocol"
             )
         cluster = cls.__new__(cls)
         cluster._start(protocol, dict(recipe["config"]), True)
@@ -660,13 +661,11 @@ class Cluster(Interventions, _core.Cluster):
         """Returns a snapshot of a node's state.
 
         Args:
-            node: Its number, "leader", or the name of a service, such as "lease manager".
+            node: Its label, "leader", or the name of a service, such as "lease manager".
 
         Raises:
             ValueError: There is no such node, or there is no leader.
         """
-        if not isinstance(node, str):
-            node = whole_number("node", node, 1, self.actors)
         fields = self._node_fields(node)
         if self._in_python:
             state = self._python_state(node)
@@ -676,8 +675,8 @@ class Cluster(Interventions, _core.Cluster):
         return Node(**fields, epoch_word=epoch_word(self.protocol.name))
 
     @property
-    def logs(self) -> dict[int, list[LogEntry]]:
-        """The replicated log of each member, by node number. Empty if the protocol has no log."""
+    def logs(self) -> dict[Label, list[LogEntry]]:
+        """The replicated log of each member, by label. Empty if the protocol has no log."""
         members = (node for node in self.nodes.values() if node.kind == "member")
         return {node.node: node.log for node in members if node.log is not None}
 
@@ -687,7 +686,7 @@ class Cluster(Interventions, _core.Cluster):
 
         ``cluster.nodes[3]`` is node 3, and ``cluster.nodes.values()`` gives all states.
         """
-        return Nodes(self.node(n) for n in range(1, self.actors + 1))
+        return Nodes(self.node(n) for n in self.labels)
 
     @property
     def trace(self) -> Trace:
@@ -706,9 +705,8 @@ class Cluster(Interventions, _core.Cluster):
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),
             "actors": self.actors,
-            "services": [
-                self.actor_kind(node) for node in range(self.protocol.nodes + 1, self.actors + 1)
-            ],
+            "services": [self.actor_kind(node) for node in self.labels[self.protocol.nodes :]],
+            "labels": self.labels,
             "object": self.protocol,
         }
         return Trace(self._trace_copy(), self._recipe(), about)
@@ -741,7 +739,7 @@ class Cluster(Interventions, _core.Cluster):
         The other entries are ``fencing``, ``next_job``, ``takeovers``, ``owner`` and
         ``highest_token``.
         """
-        node = self.node(self.actors)
+        node = self.node(self.labels[-1])
         if node.kind != "resource":
             return None
         kept = ("accepted", "refused", "stale", "repeated", "lower_tokens", "next_job",
@@ -815,7 +813,7 @@ class Cluster(Interventions, _core.Cluster):
             observer(event)
 
     def __repr__(self) -> str:
-        leader = f"leader={self.leader}" if self.leader else "no leader"
+        leader = f"leader={self.leader!r}" if self.leader is not None else "no leader"
         return (
             f"<Cluster {self.protocol!r}, seed={self.seed}, now={self.now:.3f} ms, "
             f"events={self.event_count}, {leader}>"
@@ -837,7 +835,7 @@ class Cluster(Interventions, _core.Cluster):
     def debug(
         self,
         *,
-        positions: Mapping[int, tuple[float, float]] | None = None,
+        positions: Mapping[Any, tuple[float, float]] | None = None,
         height: int | None = None,
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 from electionlab._util.validation import Named, meant
 
 # The words that protocols have for an epoch. Asking for another protocol's word gets its own error.
@@ -43,14 +44,14 @@ class Leader:
     node apart, compare ``epoch`` or ``at_ms``.
 
     Attributes:
-        node: The leader's node number.
+        node: The leader's label.
         epoch: Its epoch, or 0 if the protocol has no epochs. The protocol's own word works too,
             such as ``leader.term`` for Raft and ``leader.ballot`` for Paxos.
         at_ms: When the leader was observed, in ms since the start.
         epoch_word: The protocol's word for an epoch.
     """
 
-    node: int
+    node: Label
     epoch: int
     at_ms: float
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
@@ -60,6 +61,9 @@ class Leader:
 
     def __hash__(self) -> int:
         return hash(self.node)
+
+    def _node_label(self) -> Label:
+        return self.node
 
     def __getattr__(self, name: str) -> int:
         if name == self.epoch_word:
@@ -84,6 +88,9 @@ class NoLeader:
 
     def __bool__(self) -> Literal[False]:
         return False
+
+    def _node_label(self) -> Label:
+        raise ValueError(f"node={self!r}: must be a node, but no leader was elected")
 
     # Type checkers must not see this method, so that they still demand an ``if leader:``.
     if not TYPE_CHECKING:
@@ -128,10 +135,10 @@ class Node:
     A node also equals its own label, so ``node == cluster.leader`` works.
 
     Attributes:
-        node: Its number.
+        node: Its label.
         kind: "member", or the kind of service.
         role: follower, candidate, leader, down, paused or service.
-        leader: The leader that it follows, or 0 if there is none.
+        leader: The leader that it follows, or None if there is none.
         epoch: Its epoch. The protocol's own word works too, such as ``node.term`` for Raft.
         clock_ms: What its wall clock shows.
         disk: Its persistent state, by field.
@@ -143,10 +150,10 @@ class Node:
         epoch_word: The protocol's word for an epoch.
     """
 
-    node: int
+    node: Label
     kind: str
     role: str
-    leader: int
+    leader: Label | None
     epoch: int
     clock_ms: float
     disk: Any
@@ -156,6 +163,9 @@ class Node:
     log: list[LogEntry] | None = dataclasses.field(default=None, repr=False)
     options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
+
+    def _node_label(self) -> Label:
+        return self.node
 
     def _fields(self) -> dict[str, Any]:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
@@ -266,7 +276,7 @@ class Failover:
     """
 
     lost_ms: float
-    leader: int
+    leader: Label | None
     by_fault: bool
     successor: int | None
     detection_ms: float | None

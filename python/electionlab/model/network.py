@@ -11,7 +11,7 @@ from typing import Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import whole_number
+from electionlab._util.labels import checked_label, label_of
 from electionlab.delays import Delay, DelayLike
 
 
@@ -22,6 +22,7 @@ def plain(value: Any) -> Any:
     """
     if isinstance(value, (int, float, str)):
         return value
+    value = label_of(value)
     if isinstance(value, Delay):
         return dict(value.spec)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -116,7 +117,7 @@ class Link:
         _core.check_link(plain(self))
 
 
-#: The sender or receiver in a key of `Network.links`. It is a node number, a service name, or a
+#: The sender or receiver in a key of `Network.links`. It is a node's label, a service name, or a
 #: tuple of these.
 LinkEnd = int | str | tuple[int | str, ...]
 
@@ -143,8 +144,7 @@ class Network(Link):
         for ends in self.links or {}:
             for name, nodes in zip(("sender", "receiver"), ends, strict=True):
                 for node in nodes if isinstance(nodes, tuple) else [nodes]:
-                    if not isinstance(node, str):
-                        whole_number(name, node, 1, _core.max_nodes)
+                    checked_label(name, node)
             if ends[0] == ends[1]:
                 raise ValueError(f"links={{{ends!r}: ...}}: must be between two different nodes")
 

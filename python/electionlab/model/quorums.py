@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from electionlab._util.call_errors import explained
@@ -45,20 +45,27 @@ class Quorum:
 
     @classmethod
     def weighted(
-        cls, weights: Sequence[int], needed: int | None = None, *, unsafe: bool = False
+        cls,
+        weights: Sequence[int] | Mapping[Any, int],
+        needed: int | None = None,
+        *,
+        unsafe: bool = False,
     ) -> Quorum:
         """Creates a quorum system that requires the nodes' weights to add up to ``needed``.
 
         Args:
-            weights: Each node's weight (0 or greater), starting with node 1.
+            weights: Each node's weight (0 or greater), in the order of the protocol's ``nodes``
+                or as a dict by label.
             needed: The required weight. The default is more than half of the total.
             unsafe: Allow quorums that share no node.
         """
-        spec = _spec("weights", list(weights), unsafe)
+        spec = _spec(
+            "weights", dict(weights) if isinstance(weights, Mapping) else list(weights), unsafe
+        )
         return cls(spec if needed is None else {**spec, "needed": needed})
 
     @classmethod
-    def sets(cls, quorums: Iterable[Iterable[int]], *, unsafe: bool = False) -> Quorum:
+    def sets(cls, quorums: Iterable[Iterable[int | str]], *, unsafe: bool = False) -> Quorum:
         """Creates a quorum system that accepts any superset of one of the given sets of nodes."""
         return cls(_spec("sets", [list(nodes) for nodes in quorums], unsafe))
 
@@ -66,7 +73,7 @@ class Quorum:
     def grid(cls, rows: int, columns: int, *, unsafe: bool = False) -> Quorum:
         """Creates a quorum system that requires a full row and a full column of a grid.
 
-        The nodes are numbered row by row (Maekawa 1985).
+        The nodes fill the grid row by row (Maekawa 1985).
 
         Args:
             rows: The number of rows, from 1 to 32.

@@ -29,13 +29,24 @@ import dataclasses
 import functools
 import inspect
 import math
-from collections.abc import Collection, Mapping
-from typing import Any
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import (
+    Label,
+    NodesArgument,
+    checked_label,
+    is_graph,
+    ranked,
+    read_nodes,
+)
 from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
 from electionlab.model.topology import Topology
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
@@ -147,14 +158,15 @@ class NodeContext:
     """Gives a protocol's handler access to its node's state, clock, messages and timers.
 
     Attributes:
-        node: This node's number, from 1 to ``members`` (or up to ``actors`` for a service).
+        node: This node's label. If the protocol was given a count of nodes, the labels are 1 to
+            ``members``, and the services have the next numbers.
         members: How many nodes take part in the election.
         actors: The total number of nodes, counting both members and services (such as storage).
-        initial_leader: The node that leads when the run starts, or 0 if it starts without a leader.
+        initial_leader: The node that leads when the run starts, or None.
         clock_ms: The node's monotonic clock in milliseconds, including its offset and drift. Jumps
             of the wall clock do not affect it.
-        about: In ``on_timer``, the peer that the expired timer belongs to. It is 0 for other timers
-            and in other handlers.
+        about: In ``on_timer``, the peer that the expired timer belongs to. It is None for other
+            timers and in other handlers.
         disk: State that survives a crash once you call ``persist``. Change it in place.
         memory: State that is lost in a crash. Change it in place.
     """
@@ -162,14 +174,14 @@ class NodeContext:
     def __init__(
         self,
         protocol: UserProtocol,
-        node: int,
+        node: Any,
         members: int,
         actors: int,
-        initial_leader: int,
+        initial_leader: Any,
         clock_ms: float,
         disk: Any,
         memory: Any,
-        about: int = 0,
+        about: Any = None,
     ) -> None:
         self._protocol = protocol
         self.node = node
@@ -187,9 +199,9 @@ class NodeContext:
         self._notes: list[str] = []
 
     @property
-    def peers(self) -> list[int]:
+    def peers(self) -> list[Any]:
         """The other members, in ascending order."""
-        return [n for n in range(1, self.members + 1) if n != self.node]
+        return [n for n in self._protocol._node_table.members if n != self.node]
 
     @property
     def quorum(self) -> int:
@@ -200,11 +212,11 @@ class NodeContext:
         """Writes ``self.disk`` to stable storage. The handler's messages wait for the write."""
         self._persist = True
 
-    def send(self, to: int, kind: str, /, **fields: Any) -> None:
+    def send(self, to: Label, kind: str, /, **fields: Any) -> None:
         """Sends a message to one node, which may be a member or a service.
 
         Args:
-            to: The receiver's number, from 1 to ``actors``. A node cannot send to itself.
+            to: The receiver's label, or a service's name. A node cannot send to itself.
             kind: One of the protocol's ``messages``.
             fields: The message's fields, which may have the same types as a state. They are copied
                 when you send them and keep their types.
@@ -212,8 +224,8 @@ class NodeContext:
         Raises:
             ValueError: The receiver or the kind is unknown, or a field has an unsupported type.
         """
-        receiver = whole_number("to", to, 1, self.actors)
-        if receiver == self.node:
+        receiver = self._protocol._node_table.id_of("to", to)
+        if self._protocol._node_table.labels[receiver] == self.node:
             raise ValueError(f"to={to!r}: must be an actor other than the sender")
         self._sends.append((receiver, self._protocol._kind(kind), _sent(fields, kind)))
 
@@ -222,7 +234,7 @@ class NodeContext:
         self._sends.append((0, self._protocol._kind(kind), _sent(fields, kind)))
 
     def set_timer(
-        self, name: str, min_ms: float, max_ms: float | None = None, *, about: int = 0
+        self, name: str, min_ms: float, max_ms: float | None = None, *, about: Label | None = None
     ) -> None:
         """Sets or resets a timer to a duration drawn uniformly from ``min_ms`` to ``max_ms``.
 
@@ -242,18 +254,18 @@ class NodeContext:
             raise ValueError(f"max_ms={max_ms!r}: must be at least min_ms, {min_ms!r}")
         self._timers.append((*self._timer(name, about), (low, high)))
 
-    def cancel_timer(self, name: str, *, about: int = 0) -> None:
+    def cancel_timer(self, name: str, *, about: Label | None = None) -> None:
         """Cancels a timer. Does nothing if the timer is not running."""
         self._timers.append((*self._timer(name, about), None))
 
-    def _timer(self, name: str, about: int) -> tuple[int, int]:
+    def _timer(self, name: str, about: Label | None) -> tuple[int, int]:
         number = self._protocol._timer(name)
         if name not in self._protocol.peer_timers:
-            if about != 0:
+            if about is not None:
                 raise ValueError(f"about={about!r}: {name!r} is not in the class's peer_timers")
             return number, 0
-        peer = whole_number("about", about, 1, self.actors)
-        if peer == self.node:
+        peer = self._protocol._node_table.id_of("about", about)
+        if self._protocol._node_table.labels[peer] == self.node:
             raise ValueError(f"about={about!r}: must be an actor other than this node")
         return number, peer
 
@@ -274,6 +286,34 @@ class NodeContext:
         self._notes.append(str(text))
 
 
+class _NodeTable:
+    """Translates between the labels that handlers see and the engine's ids."""
+
+    def __init__(self, given: int | list[Label], services: Mapping[str, int]) -> None:
+        names = [
+            kind if count == 1 else f"{kind} {number}"
+            for kind, count in services.items()
+            for number in range(1, count + 1)
+        ]
+        self.given = read_nodes(given, _core.max_nodes, names)
+        self.members = ranked(self.given)
+        #: The label of each id. The id 0 means "no node".
+        self.labels: tuple[Any, ...] = (None, *ranked(self.given, names))
+        self._ids = {label: id for id, label in enumerate(self.labels) if id > 0}
+        self._ids |= {name: id for id, name in enumerate(names, len(self.members) + 1)}
+
+    def id_of(self, name: str, label: Any, *, member: bool = False) -> int:
+        """Returns a node's id. An error names the argument ``name``."""
+        last = len(self.members) if member else len(self.labels) - 1
+        is_label = isinstance(label, str) or type(label) is int
+        found = self._ids.get(label if is_label else checked_label(name, label), 0)
+        if 0 < found <= last:
+            return found
+        if isinstance(self.given, int):
+            raise ValueError(f"{name}={label!r}: must be a node from 1 to {last}")
+        raise no_such(name, label, self.labels[1 : last + 1])
+
+
 @explained
 class UserProtocol:
     """Base class of protocols written in Python.
@@ -287,7 +327,12 @@ class UserProtocol:
     If a handler raises an exception, the `Cluster` method that ran the handler raises it too. The
     cluster stays at the previous event and can continue from there.
 
+    Args:
+        nodes: The number of members, their labels, or a networkx graph, which becomes `topology`.
+            Handlers see the labels.
+
     Attributes:
+        nodes: The number of members.
         name: Shown in traces and plots; the class name in lower case by default.
         messages: The kinds of messages that are sent.
         timers: The names of the timers that are set.
@@ -314,8 +359,9 @@ class UserProtocol:
     majority: bool = False
     non_voters: Collection[Any] = ()
 
-    def __init__(self, nodes: int) -> None:
-        self.nodes = whole_number("nodes", nodes, 1, _core.max_nodes)
+    def __init__(self, nodes: NodesArgument) -> None:
+        given = read_nodes(nodes, _core.max_nodes)
+        self.nodes = given if isinstance(given, int) else len(given)
         self.name = type(self).name or type(self).__name__.lower()
         self.title = type(self).title or self.name
         for attribute in ("name", "title", "source"):
@@ -343,6 +389,18 @@ class UserProtocol:
                 )
             left -= whole_number(f"services[{kind!r}]", count, 1, left)
         self.services = dict(self.services)
+        self._node_table = _NodeTable(given, self.services)
+        self._given_graph: Any = copy.deepcopy(nodes) if is_graph(nodes) else None
+
+    @property
+    def nodes_as_given(self) -> int | list[Label]:
+        """The count of members, or the list of their labels in the given order."""
+        return self._node_table.given
+
+    @property
+    def labels(self) -> Sequence[Label]:
+        """The members' labels in sorted order."""
+        return self._node_table.members
 
     # --- what a protocol overrides ---
 
@@ -352,17 +410,21 @@ class UserProtocol:
 
         To draw a ring or a graph, override this property or set it in ``__init__``.
         """
-        return Topology(range(1, self.nodes + 1))
+        given, graph = self.nodes_as_given, self._given_graph
+        order = self.labels if isinstance(given, int) else given
+        if graph is None:
+            return Topology(order)
+        return Topology(order, graph.edges(), graph.is_directed())
 
-    def disk(self, node: int) -> Any:
+    def disk(self, node: Any) -> Any:
         """Returns the contents of a node's disk before its first start."""
         return None
 
-    def empty_disk(self, node: int) -> Any:
+    def empty_disk(self, node: Any) -> Any:
         """Returns a node's disk contents after it lost its disk. Calls ``disk`` by default."""
         return self.disk(node)
 
-    def memory(self, node: int) -> Any:
+    def memory(self, node: Any) -> Any:
         """Returns a node's initial memory, at each start or restart."""
         return None
 
@@ -373,7 +435,7 @@ class UserProtocol:
         """Called when a node restarts after a crash. Calls ``on_start`` by default."""
         self.on_start(ctx)
 
-    def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
+    def on_message(self, ctx: NodeContext, sender: Any, message: Message) -> None:
         """Called when a message arrives."""
 
     def on_timer(self, ctx: NodeContext, timer: str) -> None:
@@ -382,10 +444,10 @@ class UserProtocol:
     def on_command(self, ctx: NodeContext, command: Message) -> None:
         """Called when a client or user issues one of ``commands``."""
 
-    def view(self, ctx: NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: NodeContext) -> tuple[str, Label | None, int]:
         """Returns the node's (role, leader, epoch).
 
-        The role is "follower", "candidate", "leader" or "service". The leader is 0 if the node
+        The role is "follower", "candidate", "leader" or "service". The leader is None if the node
         follows nobody. The epoch is 0 or greater, and always 0 in a protocol without epochs. The
         engine calls this method after every input, so the method must not change anything.
         """
@@ -407,13 +469,25 @@ class UserProtocol:
 
     def _voting(self) -> tuple[bool, list[int]]:
         """Returns whether `has_quorum` is overridden, and the ids of the non-voters."""
-        ids = [whole_number("non_voters", node, 1, self.nodes) for node in self.non_voters]
+        ids = [self._node_table.id_of("non_voters", node, member=True) for node in self.non_voters]
         return type(self).has_quorum is not UserProtocol.has_quorum, ids
 
     def _has_quorum(self, ids: list[int]) -> bool:
-        return truth("has_quorum's result", self.has_quorum(frozenset(ids)))
+        return truth(
+            "has_quorum's result",
+            self.has_quorum(frozenset(self._node_table.labels[id] for id in ids)),
+        )
 
-    def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
+    def _engine_disk(self, node: int) -> Any:
+        return self.disk(self._node_table.labels[node])
+
+    def _engine_empty_disk(self, node: int) -> Any:
+        return self.empty_disk(self._node_table.labels[node])
+
+    def _engine_memory(self, node: int) -> Any:
+        return self.memory(self._node_table.labels[node])
+
+    def replace(self, **changes: Any) -> Self:
         """Returns a new protocol object in which some constructor arguments are changed.
 
         The remaining arguments are read from this object's attributes, which must have the same
@@ -424,11 +498,13 @@ class UserProtocol:
             if name not in known:
                 raise ValueError(f"{name}: {meant(name, known, f'{type(self).__name__} takes')}")
         kept = {name: getattr(self, name) for name in known if hasattr(self, name)}
+        if "nodes" in kept:
+            kept["nodes"] = self.nodes_as_given if self._given_graph is None else self._given_graph
         return type(self)(**{**kept, **changes})
 
     def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
         """Returns a copy of this protocol for a node that has its own values for some options."""
-        own = self._replaced(options)
+        own = self.replace(**options)
         for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
             if getattr(own, name) != getattr(self, name):
                 raise ValueError(f"options={options!r}: must not change the cluster's {name}")
@@ -436,7 +512,7 @@ class UserProtocol:
 
     def _topology(self) -> tuple[Any, ...]:
         """Returns the topology's order, edges and direction, with the engine's ids as nodes."""
-        topology, labels = self.topology, range(1, self.nodes + 1)
+        topology, labels = self.topology, self.labels
         if not isinstance(topology, Topology) or set(topology.order) != set(labels):
             raise ValueError(
                 f"topology={topology!r}: must be an electionlab.protocols.Topology whose order "
@@ -476,19 +552,20 @@ class UserProtocol:
         index: int,
         fields: Any,
     ) -> tuple[Any, ...]:
+        labels = self._node_table.labels
         ctx = NodeContext(
             self,
-            node,
+            labels[node],
             members,
             actors,
-            initial_leader,
+            labels[initial_leader],
             clock_ms,
             disk,
             memory,
-            sender if kind == "timer" else 0,
+            labels[sender] if kind == "timer" else None,
         )
         if kind == "message":
-            self.on_message(ctx, sender, Message(self.messages[index], fields))
+            self.on_message(ctx, labels[sender], Message(self.messages[index], fields))
         elif kind == "timer":
             self.on_timer(ctx, self.timers[index])
         elif kind == "command":
@@ -503,7 +580,9 @@ class UserProtocol:
     def _view(
         self, node: int, members: int, actors: int, disk: Any, memory: Any
     ) -> tuple[int, int, int]:
-        seen: Any = self.view(NodeContext(self, node, members, actors, 0, 0.0, disk, memory))
+        nodes = self._node_table
+        ctx = NodeContext(self, nodes.labels[node], members, actors, None, 0.0, disk, memory)
+        seen: Any = self.view(ctx)
         if not isinstance(seen, (tuple, list)) or len(seen) != 3:
             raise ValueError(f"view={seen!r}: must be (role, leader, epoch)")
         role, leader, epoch = seen
@@ -511,11 +590,11 @@ class UserProtocol:
             raise ValueError(
                 f"role={role!r}: view must return follower, candidate, leader or service"
             )
-        if leader is None:
-            leader = 0
+        # Many authors write 0 for "nobody", which is unambiguous unless 0 is a label.
+        follows = leader is not None and (leader != 0 or 0 in nodes.members)
         return (
             _ROLES[role],
-            whole_number("view's leader", leader, 0, members),
+            nodes.id_of("view's leader", leader, member=True) if follows else 0,
             whole_number("view's epoch", epoch, 0, 2**62),
         )
 
@@ -528,4 +607,4 @@ class UserProtocol:
             and name in vars(self)
             and repr(getattr(self, name)) != repr(parameter.default)
         )
-        return f"{type(self).__name__}(nodes={self.nodes}{options})"
+        return f"{type(self).__name__}(nodes={self.nodes_as_given}{options})"

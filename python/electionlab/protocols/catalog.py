@@ -9,28 +9,41 @@ from __future__ import annotations
 import inspect
 import os
 import warnings
-from collections.abc import Mapping
-from typing import Any, ClassVar
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import no_such, path_of, user_stacklevel, whole_number
+from electionlab._util.labels import (
+    Label,
+    NodesArgument,
+    is_graph,
+    label_of,
+    ranked,
+    read_nodes,
+    ring_order,
+)
+from electionlab._util.validation import no_such, path_of, user_stacklevel
 from electionlab.model.network import Resource, plain
 from electionlab.model.quorums import Quorum
 from electionlab.model.topology import Topology
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 
 @explained
 class Protocol:
     """Base class of the protocols that are implemented in C++, such as `Raft`.
 
-    An instance holds the number of members and the validated options.
+    An instance holds the members and the validated options.
 
     Issues a ``UserWarning`` if the heartbeat interval is not shorter than the followers' timeout.
 
     Attributes:
         name: Its name in the catalogue, such as ``"raft"``.
         nodes: The number of members.
+        nodes_as_given: The count of members, or the list of their labels in the given order.
         options: All options by name, including defaults.
         about: Its catalogue entry, as a dict. The keys name, title, source, assumptions, cost and
             weaknesses hold text. Three keys are flags: epochs (epochs increase, and each has at
@@ -48,16 +61,86 @@ class Protocol:
     about: ClassVar[dict[str, Any]] = {}
     library: ClassVar[str] = ""
 
-    def __init__(self, nodes: int, **options: Any) -> None:
+    def __init__(self, nodes: NodesArgument, **options: Any) -> None:
         # If the protocol's code is in a shared library, load that library now. This process may not
         # have loaded it yet, because the class may have been sent here from another process.
         if self.library:
             loaded_class(self.engine_name, self.library)
-        self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
-        given = given_options(options)
-        self.options: dict[str, Any] = _core.check_options(self.engine_name, self.nodes, given)
-        for warning in _core.option_warnings(self.engine_name, self.nodes, self.options):
+        limit = self.about.get("max_nodes", _core.max_nodes)
+        members = read_nodes(nodes, limit)
+        if is_graph(nodes):
+            order, options = self._arranged_as(nodes, options)
+            members = read_nodes(order, limit)
+        self.nodes_as_given = members
+        self.nodes = members if isinstance(members, int) else len(members)
+        self.options = self._checked(given_options(options))
+        for warning in _core.option_warnings(self.engine_name, self.nodes, self._with_ids()):
             warnings.warn(warning, stacklevel=user_stacklevel())
+
+    def _arranged_as(self, graph: Any, options: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
+        """Returns the order of the nodes and the options that make the protocol run on a graph."""
+        known = {option["name"] for option in self.about["options"]}
+        name = type(self).__name__
+        for option in ("topology", "edges", "order", "shuffle"):
+            if option in options:
+                raise ValueError(
+                    f"{option}={options[option]!r}: must be left out if nodes is a graph"
+                )
+        if "edges" in known:
+            if graph.is_directed():
+                raise ValueError(
+                    f"nodes={graph}: {name} needs an undirected graph; use graph.to_undirected()"
+                )
+            return list(graph), {**options, "topology": "edges", "edges": list(graph.edges())}
+        if "order" in known:
+            if (order := ring_order(graph)) is None:
+                raise ValueError(
+                    f"nodes={graph}: {name} needs a single cycle; FloodMax runs on any graph"
+                )
+            return order, options
+        if any(len(set(graph.adj[node]) - {node}) < len(graph) - 1 for node in graph):
+            raise ValueError(
+                f"nodes={graph}: {name} links every node to every other. Pass list(graph), and "
+                "remove links with cluster.cut; FloodMax runs on any graph"
+            )
+        return list(graph), options
+
+    def _checked(self, options: dict[str, Any], with_ids: bool = False) -> dict[str, Any]:
+        labels = None if isinstance(self.nodes_as_given, int) else self.nodes_as_given
+        checked: dict[str, Any] = _core.check_options(
+            self.engine_name, self.nodes, options, labels, with_ids
+        )
+        return checked
+
+    def _with_ids(self) -> dict[str, Any]:
+        """Returns the options as they would be written for the nodes 1 to n."""
+        is_count = isinstance(self.nodes_as_given, int)
+        return self.options if is_count else self._checked(self.options, with_ids=True)
+
+    @property
+    def labels(self) -> Sequence[Label]:
+        """The members' labels in sorted order, which is their rank in an election by id."""
+        return ranked(self.nodes_as_given)
+
+    def replace(self, **changes: Any) -> Self:
+        """Returns a copy with other values for ``nodes`` or for some options.
+
+        Raises:
+            ValueError: An option is unknown or out of range.
+        """
+        nodes = changes.pop("nodes", self.nodes_as_given)
+        defaults = {option["name"]: option["default"] for option in self.about["options"]}
+        kept = {name: value for name, value in self.options.items() if value != defaults[name]}
+        copy = type(self).__new__(type(self))
+        vars(copy).update(vars(self))
+        Protocol.__init__(copy, nodes, **{**kept, **changes})
+        return copy
+
+    def numbered(self) -> Self:
+        """Returns the same protocol on the nodes 1 to n. Node i stands for ``labels[i - 1]``."""
+        if isinstance(self.nodes_as_given, int):
+            return self
+        return self.replace(nodes=self.nodes, **self._with_ids())
 
     def __repr__(self) -> str:
         defaults = {o["name"]: o["default"] for o in self.about["options"]}
@@ -66,12 +149,13 @@ class Protocol:
             for name, value in self.options.items()
             if value != defaults[name]
         )
-        return f"{type(self).__name__}(nodes={self.nodes}{given})"
+        return f"{type(self).__name__}(nodes={self.nodes_as_given}{given})"
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Protocol):
             return NotImplemented
-        return (self.name, self.nodes, self.options) == (other.name, other.nodes, other.options)
+        same = ("name", "nodes_as_given", "options")
+        return all(getattr(self, name) == getattr(other, name) for name in same)
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -85,7 +169,13 @@ class Protocol:
     @property
     def topology(self) -> Topology:
         """The links between the members: a ring in its order, a graph, or all to all."""
-        return Topology(**_core.topology(self.engine_name, self.nodes, self.options))
+        ids = Topology(**_core.topology(self.engine_name, self.nodes, self._with_ids()))
+        if isinstance(self.nodes_as_given, int):
+            return ids
+        topology = ids.renamed(range(1, self.nodes + 1), self.labels)
+        # If the protocol does not arrange its nodes, keep them in the user's order.
+        is_arranged = topology.edges is not None and self.options.get("topology") != "edges"
+        return topology if is_arranged else Topology(self.nodes_as_given, topology.edges)
 
     def with_workload(self, resource: Resource) -> Protocol:
         """Returns a variant of this protocol in which the leaders write to ``resource``.
@@ -100,17 +190,22 @@ class Protocol:
             raise ValueError(
                 f"protocol={self!r}: with a resource, must be one of {', '.join(WITH_WORKLOAD)}"
             )
-        return cls(self.nodes, **self.options, **plain(resource))
+        return cls(self.nodes_as_given, **self.options, **plain(resource))
 
 
 def _given(option: Any) -> Any:
     """Converts the value of an option to plain data for the engine."""
     if isinstance(option, (set, frozenset)):
         return sorted(option, key=repr)
+    if isinstance(option, Mapping):
+        return {label_of(key): value for key, value in option.items()}
+    if isinstance(option, Iterable) and not isinstance(option, (str, bytes, list, tuple)):
+        # A range, a generator, or the edges of a networkx graph.
+        return option if hasattr(option, "tolist") else list(option)
     return option.spec if isinstance(option, Quorum) else option
 
 
-#: Per-node overrides of the protocol's options. Each key is a node number or a service name.
+#: Per-node overrides of the protocol's options. Each key is a node's label or a service name.
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
 
 
@@ -126,7 +221,7 @@ def options_by_node(options: OptionsByNode | None) -> dict[str, Any]:
         isinstance(own, Mapping) for own in options.values()
     ):
         raise ValueError(f"options={options!r}: must be a dict {{node: {{option: value}}}}")
-    return {str(node): given_options(own) for node, own in options.items()}
+    return {str(label_of(node)): given_options(own) for node, own in options.items()}
 
 
 def _shown(value: Any) -> str:
@@ -165,7 +260,10 @@ def _class_doc(about: dict[str, Any]) -> str:
         f"Weaknesses: {about['weaknesses']}.",
         "",
         "Args:",
-        f"    nodes: The number of members, from 1 to {about['max_nodes']}.",
+        f"    nodes: The number of members, from 1 to {about['max_nodes']}, or their labels,",
+        '        such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in',
+        "        sorted order. The list gives the order of a ring, and of the entries in options",
+        "        that have one entry per node.",
     ]
     for option in about["options"]:
         doc = option["doc"]
@@ -236,7 +334,9 @@ def _restored(build: str, library: str, state: dict[str, Any]) -> Protocol:
 def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> type[Protocol]:
     parameters = [
         inspect.Parameter("self", inspect.Parameter.POSITIONAL_OR_KEYWORD),
-        inspect.Parameter("nodes", inspect.Parameter.POSITIONAL_OR_KEYWORD, annotation="int"),
+        inspect.Parameter(
+            "nodes", inspect.Parameter.POSITIONAL_OR_KEYWORD, annotation="int | Iterable[int | str]"
+        ),
     ]
     for option in about["options"]:
         default = option["default"]
@@ -250,7 +350,7 @@ def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> ty
         )
     signature = inspect.Signature(parameters)
 
-    def __init__(self: Protocol, nodes: int, **options: Any) -> None:
+    def __init__(self: Protocol, nodes: NodesArgument, **options: Any) -> None:
         Protocol.__init__(self, nodes, **options)
 
     __init__.__signature__ = signature  # type: ignore[attr-defined]
@@ -295,7 +395,9 @@ def epoch_word(protocol: str) -> str:
 
 
 @explained
-def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) -> Protocol:
+def make_protocol(
+    name: str, nodes: NodesArgument, options: dict[str, Any] | None = None
+) -> Protocol:
     """Creates a protocol from its name in the catalogue or its ``engine_name``.
 
     Raises:

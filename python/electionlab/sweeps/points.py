@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from electionlab import _core
-from electionlab._util.validation import meant, whole_number
+from electionlab._util.validation import meant
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.delays import Delay
 from electionlab.experiments import Experiment, check_parameters
@@ -184,11 +184,11 @@ def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) ->
     given = values.get("protocol", base.protocol)
     if isinstance(given, str):
         start = base.protocol
-        nodes = values.get("nodes", start.nodes)
+        nodes = values.get("nodes", start.nodes_as_given)
         kept = start.options if isinstance(start, Protocol) and start.name == given else {}
-        about = make_protocol(given, whole_number("nodes", nodes, 1)).about
+        about = make_protocol(given, nodes).about
     elif isinstance(given, Protocol):
-        nodes, kept, about = values.get("nodes", given.nodes), given.options, given.about
+        nodes, kept, about = values.get("nodes", given.nodes_as_given), given.options, given.about
     elif isinstance(given, UserProtocol):
         return _user_protocol(given, values, options)
     else:
@@ -215,7 +215,7 @@ def _user_protocol(
     If neither is swept, ``given`` is returned unchanged.
     """
     changes = {**options, **({"nodes": values["nodes"]} if "nodes" in values else {})}
-    return given._replaced(changes) if changes else given
+    return given.replace(**changes) if changes else given
 
 
 def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
@@ -303,6 +303,8 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
         **under["config"],
     )
     del config["seed"]
+    if not isinstance(protocol.nodes_as_given, int):
+        config["labels"] = protocol.nodes_as_given
     form = experiment.engine_form(protocol)
     engine = isinstance(protocol, Protocol)
     about = protocol.about["options"] if isinstance(protocol, Protocol) else []
@@ -330,9 +332,12 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
     else:
         cls = type(protocol)
         definition["class"] = f"{cls.__module__}.{cls.__qualname__}"
+        derived = ("name", "title", "source", "topology", "_node_table", "_given_graph")
         definition["options"] = plain_state(
-            {k: v for k, v in vars(protocol).items() if k not in ("name", "title", "source")}
+            {k: v for k, v in vars(protocol).items() if k not in derived}
         )
+        if protocol.topology.edges is not None:
+            definition["edges"] = protocol.topology.edges
     return work, dict(canonical(definition))
 
 

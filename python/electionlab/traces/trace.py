@@ -13,7 +13,7 @@ import html
 import json
 import os
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -21,6 +21,7 @@ import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
 from electionlab.actions import Action
@@ -53,17 +54,17 @@ class Note:
 
     Attributes:
         step: The number of the event, as in ``Event.step``.
-        node: The node that wrote the note, or 0 if there is none.
+        node: The node that wrote the note, or None if there is none.
         id: A name such as "grants_vote". It is "free_text" if the note has only a sentence.
-        fields: Whole numbers by name, such as ``{"candidate": 2, "term": 3}``.
+        fields: Whole numbers and labels by name, such as ``{"candidate": 2, "term": 3}``.
         node_fields: The names of the fields that hold a node, such as ``("candidate",)``.
         text: The sentence, such as "grants its vote in term 3 to node 2".
     """
 
     step: int
-    node: int
+    node: Label | None
     id: str
-    fields: dict[str, int]
+    fields: dict[str, Any]
     node_fields: tuple[str, ...]
     text: str = dataclasses.field(compare=False)
 
@@ -128,6 +129,15 @@ class Trace:
         return float(self.recipe["end_ns"]) / 1e6
 
     @property
+    def labels(self) -> Sequence[Label]:
+        """The labels of the members in sorted order, followed by those of the services.
+
+        In `columns`, the number i stands for ``labels[i - 1]``, and 0 for no node.
+        """
+        labels: Sequence[Label] = self._about.get("labels") or range(1, self.actors + 1)
+        return labels
+
+    @property
     def topology(self) -> Topology:
         """The protocol's links between the members. For real servers they are all to all."""
         protocol = self._about.get("object")
@@ -139,7 +149,7 @@ class Trace:
         return fields
 
     def action(self, row: int) -> Action | None:
-        """Returns the action in a trace row, with node numbers in place of names like "leader".
+        """Returns the action in a trace row, with labels in place of words like "leader".
 
         You can repeat the action with ``cluster.act(trace.action(row))``.
 
@@ -165,7 +175,7 @@ class Trace:
             return None
         return Note(
             step=entry.get("step", 0),
-            node=entry.get("node", 0),
+            node=entry.get("node"),
             id=entry.get("note", "free_text"),
             fields=entry.get("fields", {}),
             node_fields=tuple(entry.get("node_fields", ())),

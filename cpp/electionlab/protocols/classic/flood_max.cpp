@@ -54,21 +54,23 @@ std::string show_edge(const Edge& edge) {
 void check_edges(const FloodMaxOptions& options, NodeId nodes) {
     std::set<std::pair<NodeId, NodeId>> seen;
     for (const Edge& edge : options.edges) {
-        if (std::min(edge.one, edge.other) < 1 || std::max(edge.one, edge.other) > nodes ||
-            edge.one == edge.other) {
+        if (std::min(edge.one, edge.other) < 1 || std::max(edge.one, edge.other) > nodes) {
             invalid("edges", show_edge(edge),
                     "must be two different nodes from 1 to " + std::to_string(nodes));
+        }
+        if (edge.one == edge.other) {
+            invalid("edges", show_edge(edge), "must not link a node to itself");
         }
         if (!seen.insert(std::minmax(edge.one, edge.other)).second) {
             invalid("edges", show_edge(edge), "must contain each pair only once");
         }
     }
     const auto reached = distances(options, 1, nodes);
-    const auto lost = std::ranges::find(reached, nodes);
-    if (nodes > 1 && lost != reached.end()) {
+    const auto lost = std::ranges::count(reached, nodes);
+    if (nodes > 1 && lost > 0) {
         invalid("edges", std::to_string(options.edges.size()) + " of them",
-                "must connect all nodes, but there is no path from node 1 to node " +
-                    std::to_string(lost - reached.begin() + 1));
+                "must connect all nodes, but the lowest node has no path to " +
+                    std::to_string(lost) + " of the others");
     }
 }
 

@@ -44,6 +44,7 @@ struct Edge {
     NodeId one = no_node;
     NodeId other = no_node;
     EL_FIELDS(Edge, one, other)
+    static constexpr bool consists_of_nodes = true;
 };
 
 struct FloodMaxOptions {

@@ -20,8 +20,7 @@ void check_ids(const char* name, const std::vector<NodeId>& ids, NodeId nodes) {
                     "must contain nodes from 1 to " + std::to_string(nodes));
         }
         if (seen[id]) {
-            invalid(name, show(to_value(ids)),
-                    "must contain each node once, but has " + std::to_string(id) + " twice");
+            invalid(name, show(to_value(ids)), "must not contain a node twice");
         }
         seen[id] = true;
     }
@@ -33,7 +32,7 @@ void check_order(const std::vector<NodeId>& order, NodeId nodes) {
     check_ids("order", order, nodes);
     if (!order.empty() && order.size() != nodes) {
         invalid("order", show(to_value(order)),
-                "must contain every node from 1 to " + std::to_string(nodes) + ", or be empty");
+                "must contain each of the " + std::to_string(nodes) + " nodes, or be empty");
     }
 }
 

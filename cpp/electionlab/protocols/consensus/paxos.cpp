@@ -11,10 +11,13 @@ void PaxosOptions::validate(NodeId nodes) const {
     const auto among = [&](NodeId node) { return node >= 1 && node <= nodes; };
     NodeSet<max_ballot_nodes> listed;
     for (const NodeId node : proposers) {
-        if (!among(node) || listed.contains(node)) {
+        if (!among(node)) {
             invalid("proposers", show(detail::option_value(proposers)),
                     "must be nodes from 1 to " + std::to_string(nodes) +
                         ", each once, or empty for all nodes");
+        }
+        if (listed.contains(node)) {
+            invalid("proposers", show(to_value(proposers)), "must not contain a node twice");
         }
         listed.insert(node);
     }

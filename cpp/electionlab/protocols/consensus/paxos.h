@@ -57,6 +57,8 @@ struct PaxosOptions {
     Quorum accept_quorum;
     Mutations<PaxosMutation> mutations;
 
+    static constexpr std::array per_node{"values"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("proposers", self.proposers,
@@ -66,7 +68,7 @@ struct PaxosOptions {
         option("stagger_ms", self.stagger,
                "Each proposer waits this much longer than the one before it in the list.");
         option("values", self.values,
-               "The value that each node proposes, starting with node 1. If empty, each node "
+               "The value that each node proposes, in the order of `nodes`. If empty, each node "
                "proposes itself and the chosen node leads.");
         option("backoff_ms", self.backoff,
                "Range of the time that an overtaken proposer waits before it retries. With 0 it "

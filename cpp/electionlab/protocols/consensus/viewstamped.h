@@ -190,7 +190,7 @@ struct Viewstamped {
 
     enum class Timer : std::uint8_t { silence, view_change, heartbeat, recovery };
 
-    /// Returns the primary of a view. The nodes take turns, starting with node 1 in view 1.
+    /// Returns the primary of a view. The nodes take turns, in the order of `nodes` in view 1.
     static constexpr NodeId primary_of(Epoch view, NodeId members) {
         return static_cast<NodeId>((view - 1) % members) + 1;
     }

@@ -111,6 +111,8 @@ struct ZabOptions {
 
     static constexpr std::array cluster_wide{"allow_impossible"};
 
+    static constexpr std::array per_node{"histories"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("tick_time_ms", self.tick_time,
@@ -136,7 +138,7 @@ struct ZabOptions {
                "ZooKeeper uses 5.");
         option("histories", self.histories,
                "Each node's initial disk as (current epoch, epoch of its last zxid, counter of its "
-               "last zxid), starting with node 1. If empty, all nodes are new.");
+               "last zxid), in the order of `nodes`. If empty, all nodes are new.");
         option("allow_impossible", self.allow_impossible,
                "Also accept histories that no run of Zab can produce. Zab's guarantees do not hold "
                "for them.");

@@ -70,7 +70,7 @@ struct HeartbeatElection {
     struct Memory {
         NodeId leader = no_node;
         std::int64_t beats = 0;  ///< the number of the next heartbeat
-        /// One failure detector per node, starting with node 1. The node's own entry is unused.
+        /// One failure detector per node, in the order of `nodes`. The node's own entry is unused.
         std::vector<PeerWatch> watch;
         EL_FIELDS(Memory, leader, beats, watch)
     };

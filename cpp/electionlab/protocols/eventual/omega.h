@@ -101,7 +101,7 @@ struct Omega {
     struct Memory {
         NodeId leader = no_node;
         std::int64_t phase = 0;
-        /// One entry per node, starting with node 1. The node's own entry is unused.
+        /// One entry per node, in the order of `nodes`. The node's own entry is unused.
         std::vector<Peer> peers;
         EL_FIELDS(Memory, leader, phase, peers)
     };

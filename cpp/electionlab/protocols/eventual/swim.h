@@ -138,12 +138,12 @@ struct Swim {
     /// sent the update.
     struct Rumour {
         Update update;
-        std::uint32_t sent = 0;
+        std::uint16_t sent = 0;
         EL_FIELDS(Rumour, update, sent)
     };
     struct Memory {
         NodeId leader = no_node;
-        std::vector<Member> members;  ///< one entry per node, starting with node 1
+        std::vector<Member> members;  ///< one entry per node, in the order of `nodes`
         std::vector<Rumour> rumours;
         std::vector<NodeId> order;  ///< this round's probe targets, in random order
         std::size_t next = 0;       ///< the index of the next target in `order`

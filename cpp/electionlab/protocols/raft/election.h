@@ -69,6 +69,8 @@ struct RaftOptions {
     static constexpr std::array cluster_wide{"allow_impossible"};
     static constexpr std::array live{"pre_vote", "priority_takeover"};
 
+    static constexpr std::array per_node{"logs", "terms", "priorities"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("election_timeout_ms", self.election_timeout,
@@ -88,9 +90,10 @@ struct RaftOptions {
         option("logs", self.logs,
                "Each node's initial log as the terms of its entries, such as [1, 1, 2], starting "
                "with node 1. By default, all logs are empty.");
-        option("terms", self.terms,
-               "Each node's initial term, starting with node 1. It must be at least the last term "
-               "in the node's log. The default is the highest term in any log.");
+        option(
+            "terms", self.terms,
+            "Each node's initial term, in the order of `nodes`. It must be at least the last term "
+            "in the node's log. The default is the highest term in any log.");
         option("allow_impossible", self.allow_impossible,
                "Also accept logs and terms that no run of Raft can produce. Raft's guarantees do "
                "not hold for them.");

@@ -9,9 +9,12 @@ namespace electionlab {
 void RaftExtensionOptions::check_nodes(const std::vector<NodeId>& ids, NodeId nodes,
                                        std::string_view name) {
     for (const NodeId id : ids) {
-        if (id < 1 || id > nodes || std::ranges::count(ids, id) > 1) {
+        if (id < 1 || id > nodes) {
             invalid(std::string(name), show(to_value(ids)),
                     "must be different nodes from 1 to " + std::to_string(nodes));
+        }
+        if (std::ranges::count(ids, id) > 1) {
+            invalid(std::string(name), show(to_value(ids)), "must not contain a node twice");
         }
     }
 }
@@ -68,7 +71,7 @@ void RaftExtensionOptions::validate(NodeId nodes, Duration min_timeout) const {
                                  [&](const IdList& set) { return set.contains(node); }));
         if (counts) {
             invalid("quorum", show(quorum.to_value()),
-                    "must not count node " + std::to_string(node) + ", which is among non_voters");
+                    "must not count a node that is among non_voters");
         }
     }
 }

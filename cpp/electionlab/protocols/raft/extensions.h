@@ -98,10 +98,11 @@ struct RaftExtensionOptions {
         option("clock_drift_bound_ppm", self.clock_drift_bound_ppm,
                "The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are "
                "shortened accordingly.");
-        option("priorities", self.priorities,
-               "Each node's priority, starting with node 1; all equal if empty. A node below the "
-               "target priority neither runs for election nor gets votes. The target falls while "
-               "there is no leader. A node with priority 0 never runs.");
+        option(
+            "priorities", self.priorities,
+            "Each node's priority, in the order of `nodes`; all equal if empty. A node below the "
+            "target priority neither runs for election nor gets votes. The target falls while "
+            "there is no leader. A node with priority 0 never runs.");
         option("non_voters", self.non_voters,
                "Nodes that follow the leader but neither vote nor run for election (learners).");
         option("witnesses", self.witnesses, "Nodes that vote but never run for election.");

@@ -29,13 +29,13 @@ About RaftLog::about() {
 //   {1,2,3}          a configuration with these voters
 //   {1,2,3}&{3,4,5}  a joint configuration, with the old voters first
 //   {1,2,3}+{4}      a configuration in which node 4 is a learner
-std::string RaftLog::Entry::label() const {
+std::string RaftLog::Entry::label(const NodeLabels& labels) const {
     if (!members) {
         return value ? value->label() : "no-op";
     }
-    const auto list = [](const Nodes& nodes) {
+    const auto list = [&](const Nodes& nodes) {
         std::string text;
-        nodes.for_each([&](NodeId n) { text += (text.empty() ? "" : ",") + std::to_string(n); });
+        nodes.for_each([&](NodeId n) { text += (text.empty() ? "" : ",") + labels.text(n); });
         return "{" + text + "}";
     };
     return (members->is_joint() ? list(members->old_voters) + "&" : "") + list(members->voters) +

@@ -43,7 +43,7 @@ struct RaftLog : RaftMessages {
         std::optional<LogValue> value{};
         std::optional<Configuration> members{};
         EL_FIELDS(Entry, term, value, members)
-        [[nodiscard]] std::string label() const;
+        [[nodiscard]] std::string label(const NodeLabels& labels = {}) const;
     };
     /// A configuration and the index of its log entry. The initial configuration has index 0.
     struct Membership {
@@ -179,7 +179,7 @@ struct RaftLog : RaftMessages {
         Nodes answered;
         RaftExtensionMemory<64> extensions;
         Index commit_index = 0;
-        /// The leader's replication progress for each node, starting with node 1.
+        /// The leader's replication progress for each node, in the order of `nodes`.
         std::vector<Progress> progress;
         /// The membership change that the leader is carrying out for a client. `change.members` is
         /// empty if no change is pending.

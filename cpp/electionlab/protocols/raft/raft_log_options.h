@@ -37,6 +37,8 @@ struct RaftLogOptions : RaftOptions {
 
     static constexpr std::array live{"pre_vote", "priority_takeover", "accepted_versions"};
 
+    static constexpr std::array per_node{"logs", "terms", "priorities"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         RaftOptions::describe(self, [&](std::string_view name, auto& field, std::string_view doc) {

@@ -113,14 +113,14 @@ class LogInvariants {
 
     /// Returns the node's log as a list with one dictionary per entry. The keys are the same for
     /// all protocols.
-    static Value show(const State<P>& s) {
+    static Value show(const State<P>& s, const NodeLabels& labels = {}) {
         const auto log = P::log(s);
         Value::List rows;
         for (std::int64_t index = 1; index <= log.entries.last_index(); ++index) {
             rows.emplace_back(Value::Dict{{"index", index},
                                           {"term", term_at(s, index)},
                                           {"value", value_of(log.entries.at(index))},
-                                          {"label", log.entries.at(index).label()},
+                                          {"label", label(log.entries.at(index), labels)},
                                           {"committed", index <= log.committed},
                                           {"applied", index <= log.applied},
                                           {"snapshot", index <= log.compacted}});
@@ -267,6 +267,13 @@ class LogInvariants {
             return P::term_at(s, index);
         } else {
             return P::log(s).entries.at(index).term;
+        }
+    }
+    static std::string label(const auto& entry, const NodeLabels& labels) {
+        if constexpr (requires { entry.label(labels); }) {
+            return entry.label(labels);
+        } else {
+            return entry.label();
         }
     }
     static Value value_of(LogValue entry) { return entry.to_value(); }
