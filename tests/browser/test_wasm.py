@@ -17,6 +17,7 @@ from tests.browser.pages import Watched
 from tests.browser.views import (
     caption,
     choose,
+    download,
     expect_caption,
     expect_event,
     expect_role,
@@ -49,13 +50,6 @@ def saved(tmp_path: Path) -> Path:
     cluster.run_until_leader()
     cluster.trace.to_html(tmp_path / "raft.html")
     return tmp_path / "raft.html"
-
-
-def download(page: Any, button: str, path: Path) -> Path:
-    with page.expect_download() as given:
-        page.click(f"button:text-is('{button}')")
-    given.value.save_as(path)
-    return path
 
 
 def test_on_a_phone_a_tap_crashes_the_leader_and_another_is_elected(

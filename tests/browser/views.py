@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
 
 from playwright.sync_api import expect
@@ -33,6 +34,13 @@ def choose(page: Any, target: str, entry: str) -> None:
     page.locator(target).first.click(force=True)
     page.locator(".el-menu button", has_text=re.compile(entry)).first.click()
     expect(page.locator(".el-menu")).to_have_count(0)
+
+
+def download(page: Any, button: str, path: Path) -> Path:
+    with page.expect_download() as given:
+        page.click(f"button:text-is('{button}')")
+    given.value.save_as(path)
+    return path
 
 
 # --- the simple view ------------------------------------------------------------------------------

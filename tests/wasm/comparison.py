@@ -77,6 +77,8 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
             f"{about['name']}, session", el.protocols.make_protocol(about["name"], 4), REQUESTS
         )
     add_session("animation", el.Raft(3), [{"do": "settle"}, {"do": "animation", "event": 2}])
+    add_session("labels", el.RaftLog([2**62, 0, 2, 1]), REQUESTS)
+    add_session("names", el.ZkRecipe(["é", "a b", "<c>"]), [{"do": "animation", "event": 2}])
     add_session("large Raft", el.Raft(70), [])
     # Hashes include numbers as text, and the module formats those with code of its own. An error
     # message shows that text.

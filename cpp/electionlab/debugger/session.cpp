@@ -207,7 +207,7 @@ Value Session::answer(const Value& request) {
     try {
         for (const auto& [name, handler] : handlers) {
             if (request["do"] == Value(name)) {
-                return (this->*handler)(request);
+                return (this->*handler)(with_large_labels(request, cluster().labels()));
             }
             error.append(", ").append(name);
         }

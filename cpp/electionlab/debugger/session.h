@@ -76,7 +76,7 @@ class Session {
     Session(std::shared_ptr<Cluster> cluster, const Value& options, Host host = {});
 
     /// Carries out a request and returns the reply. `request["do"]` names the kind of request. If
-    /// the request is invalid, the reply has the key `error`.
+    /// the request is invalid, the reply has the key `error`. A request names nodes by label.
     Value answer(const Value& request);
 
     [[nodiscard]] std::int64_t current() const { return current_; }

@@ -6,32 +6,41 @@
 #include <string>
 #include <utility>
 
+#include "electionlab/core/inlining.h"
+
 namespace electionlab::debugger {
 namespace {
 
 using Dict = Value::Dict;
 using List = Value::List;
 
-Value exact(const Value& value) {
-    constexpr std::int64_t limit = std::int64_t{1} << 53;
-    if (const auto* whole = value.get_if<std::int64_t>()) {
-        return *whole >= limit || *whole <= -limit ? Value(std::to_string(*whole)) : value;
-    }
+// Returns a copy of `value` with `change(x)` in place of each x that is not a list or a dictionary.
+template <typename Change>
+EL_SMALL Value with_leaves(const Value& value, const Change& change) {
     if (const auto* list = value.get_if<List>()) {
         List items;
         for (const Value& item : *list) {
-            items.push_back(exact(item));
+            items.push_back(with_leaves(item, change));
         }
         return items;
     }
     if (const auto* dict = value.get_if<Dict>()) {
         Dict items;
         for (const auto& [key, item] : *dict) {
-            items.emplace_back(key, exact(item));
+            items.emplace_back(key, with_leaves(item, change));
         }
         return items;
     }
-    return value;
+    return change(value);
+}
+
+Value exact(const Value& value) {
+    return with_leaves(value, [](const Value& leaf) {
+        constexpr std::int64_t limit = std::int64_t{1} << 53;
+        const auto* whole = leaf.get_if<std::int64_t>();
+        return whole && (*whole >= limit || *whole <= -limit) ? Value(std::to_string(*whole))
+                                                              : leaf;
+    });
 }
 
 // Returns how many votes (or Paxos promises) a node has collected, and for which candidate. Returns
@@ -42,7 +51,7 @@ Value votes_of(const Value& memory, NodeId node) {
         if (held == nullptr || held->empty()) {
             continue;
         }
-        if (held->front().get_if<std::int64_t>() != nullptr) {
+        if (held->front().get_if<Dict>() == nullptr) {
             return Dict{{"count", std::uint64_t{held->size()}}, {"for", node}};
         }
         if (const Value& proposal = memory["proposal"]; !proposal["leader"].is_null()) {
@@ -55,8 +64,8 @@ Value votes_of(const Value& memory, NodeId node) {
 }
 
 Value node_of(const Cluster& cluster, NodeId node) {
-    const Value fields = exact(cluster.node(node));
-    const Value &disk = fields["disk"], &memory = fields["memory"], &voted = disk["voted_for"];
+    const Value with_ids = cluster.node(node), fields = exact(cluster.labels().labelled(with_ids));
+    const Value &disk = fields["disk"], &memory = fields["memory"];
     List unsaved;
     for (const std::string& key : disk.keys()) {
         if (disk[key] != fields["durable"][key]) {
@@ -65,16 +74,17 @@ Value node_of(const Cluster& cluster, NodeId node) {
     }
     const Role role = cluster.view(node).role;
     const bool counts_votes = role == Role::candidate || role == Role::leader;
-    Dict result{{"role", fields["role"]},
-                {"leader", fields["leader"]},
-                {"epoch", fields["epoch"]},
-                {"votes", counts_votes ? votes_of(memory, node) : Value()},
-                {"voted_for", voted.get_if<std::int64_t>() != nullptr ? voted : Value(0)},
-                {"disk", disk.is_null() ? Dict{} : disk},
-                {"memory", memory.is_null() ? Dict{} : memory},
-                {"log", fields["log"]},
-                {"unsaved", std::move(unsaved)},
-                {"timers", fields["timers_due_ms"]}};
+    Dict result{
+        {"role", fields["role"]},
+        {"leader", with_ids["leader"]},
+        {"epoch", fields["epoch"]},
+        {"votes", counts_votes ? votes_of(with_ids["memory"], node) : Value()},
+        {"voted_for", cluster.labels().find(with_ids["disk"]["voted_for"], cluster.members())},
+        {"disk", disk.is_null() ? Dict{} : disk},
+        {"memory", memory.is_null() ? Dict{} : memory},
+        {"log", fields["log"]},
+        {"unsaved", std::move(unsaved)},
+        {"timers", fields["timers_due_ms"]}};
     if (!fields["options"].keys().empty()) {
         result.emplace_back("options", fields["options"]);
     }
@@ -106,7 +116,7 @@ Dict pending_of(const Cluster& cluster) {
                  {"timer", timer},
                  {"at", e.at == Instant::never() ? Value() : Value(e.at.to_ms())},
                  {"sent", e.message < 0 ? Value() : Value(e.sent.to_ms())},
-                 {"fields", exact(e.fields)}});
+                 {"fields", exact(cluster.labels().labelled(e.fields))}});
     }
     return pending;
 }
@@ -116,9 +126,10 @@ Dict pending_of(const Cluster& cluster) {
 Value::Dict about(const Cluster& cluster) {
     const Description& protocol = cluster.description();
     const Quorums& quorums = cluster.quorums();
-    List kinds, voters, commands;
+    List kinds, labels, voters, commands;
     for (NodeId node = 1; node <= cluster.actors(); ++node) {
         kinds.emplace_back(cluster.actor_kind(node));
+        labels.push_back(exact(cluster.labels().label(node)));
         if (quorums.is_voter(node, {})) {
             voters.emplace_back(node);
         }
@@ -137,6 +148,7 @@ Value::Dict about(const Cluster& cluster) {
             {"members", cluster.members()},
             {"actors", cluster.actors()},
             {"kinds", std::move(kinds)},
+            {"labels", std::move(labels)},
             {"topology", cluster.topology().to_value(cluster.members())},
             {"seed", std::to_string(cluster.config().seed)},
             {"quorum", quorum},
@@ -145,6 +157,14 @@ Value::Dict about(const Cluster& cluster) {
             {"timers", List(protocol.timers.begin(), protocol.timers.end())},
             {"commands", std::move(commands)},
             {"chunk", chunk_rows}};
+}
+
+Value with_large_labels(const Value& request, const NodeLabels& labels) {
+    return with_leaves(request, [&](const Value& leaf) {
+        const auto* text = leaf.get_if<std::string>();
+        const Value label = labels.label(text ? labels.find_key(*text, max_nodes) : no_node);
+        return exact(label) == leaf ? label : leaf;
+    });
 }
 
 Value snapshot(Cluster& cluster) {
@@ -207,6 +227,11 @@ Value::List log_rows(const Trace& trace, std::int64_t first, std::int64_t last) 
     for (std::int64_t i = first; i < last; ++i) {
         const TraceRow row = trace.row(static_cast<std::size_t>(i));
         Dict entry = trace.entry_with_text(row);
+        for (auto& [key, value] : entry) {
+            if (key == "fields") {
+                value = trace.labels().labelled(value);
+            }
+        }
         entry.emplace_back("line", trace.line(row));
         rows.push_back(exact(std::move(entry)));
     }

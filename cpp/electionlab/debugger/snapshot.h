@@ -1,6 +1,9 @@
 // The data that the debugger's page draws: facts about a run, snapshots of its state, and trace
 // rows.
 //
+// The data refers to nodes by id, with 0 for no node. Only the protocol's own fields (of a message,
+// a disk or a memory) and sentences hold labels, because the page shows them as they are.
+//
 // JavaScript cannot represent integers beyond 2^53 exactly, so such integers are sent as strings.
 #pragma once
 
@@ -15,9 +18,13 @@ namespace electionlab::debugger {
 /// The debugger's page fetches trace rows in chunks of this size.
 inline constexpr std::int64_t chunk_rows = 256;
 
-/// Returns the facts that never change during a run, such as the protocol, the number of nodes, the
+/// Returns the facts that never change during a run, such as the protocol, the nodes' labels, the
 /// topology, the seed, and the names of the timers and commands.
 Value::Dict about(const Cluster& cluster);
+
+/// Returns a copy of a request in which each label that the page received as a string, because it
+/// is too large for JavaScript, is a number again.
+Value with_large_labels(const Value& request, const NodeLabels& labels);
 
 /// The current state: nodes, pending events, cut links and the number of violations.
 Value snapshot(Cluster& cluster);

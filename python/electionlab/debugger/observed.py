@@ -7,13 +7,14 @@ rows. The output has the same format as a debugger session's reply to the reques
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from electionlab.debugger.page import SavedRun, appearance_of
-from electionlab.debugger.session import Positions, checked_bookmarks, checked_positions
+from electionlab.debugger.session import Positions, checked_bookmarks, places_of
 from electionlab.traces.observed import ObservedTrace
 
 Row = dict[str, Any]
@@ -34,6 +35,9 @@ def saved_run(
     The arguments are those of `Trace.to_html`.
     """
     rows = [{"fields": {}, **trace.row(i), "line": trace._core.line(i)} for i in range(len(trace))]
+    ids = {label: number for number, label in enumerate(trace.labels, start=1)}
+    for row in rows:
+        row |= {key: ids.get(row[key], 0) for key in ("node", "peer", "leader") if key in row}
     events = [list(group) for _, group in itertools.groupby(rows, lambda row: row.get("step"))]
     for step, event in enumerate(events, start=1):
         for row in event:
@@ -42,7 +46,9 @@ def saved_run(
         "protocol": trace.protocol, "epoch_word": trace.epoch_word, "members": trace.nodes,
         "actors": trace.actors, "seed": None, "quorum": trace.nodes // 2 + 1, "timers": [],
         "kinds": ["member"] * trace.nodes + trace.recipe["observed"]["services"], "commands": [],
-        "chunk": 256, "by_hand": False, "positions": checked_positions(positions, trace.actors),
+        "chunk": 256, "by_hand": False, "positions": places_of(trace, positions),
+        "labels": list(trace.labels),
+        "topology": dataclasses.asdict(trace.topology.renamed(ids, ids.values())),
         **appearance_of(trace.message_kinds),
     }  # fmt: skip
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]

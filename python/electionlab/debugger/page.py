@@ -24,7 +24,7 @@ ENGINE = FOLDER / "engine.wasm.gz"
 #: The names of the JavaScript source files. They are concatenated in this order to form the page's
 #: script.
 SCRIPTS = (
-    "elements", "sources", "cells", "animation", "sentences", "simple_ring", "simple",
+    "elements", "about", "sources", "cells", "animation", "sentences", "simple_ring", "simple",
     "signs", "ring", "space_time", "log", "inspector", "service", "beside", "menus", "page",
     "frame", "engine", "saved",
 )  # fmt: skip

@@ -8,19 +8,22 @@ from __future__ import annotations
 
 import contextlib
 import math
+import reprlib
 from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
+from electionlab._util.labels import checked_label
 from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import SavedRun, appearance_of, name_of, page_of
+from electionlab.model import placement
 from electionlab.traces.trace import Trace
 
 #: The kinds of action, such as "crash", that the debugger's web page may request.
 ACTIONS = frozenset(_core.session_actions)
 
-Positions = Mapping[int, tuple[float, float]]
+Positions = Mapping[Any, tuple[float, float]]
 
 
 class Session:
@@ -30,7 +33,7 @@ class Session:
 
     Args:
         cluster: The cluster of the first branch. The session changes this object, not a copy.
-        positions: Where to draw the nodes. By default they form a ring.
+        positions: Where to draw the nodes, by label. By default they follow the topology.
         by_hand: If true, no event happens on its own after the recorded run, so the user chooses
             each message and timer.
         bookmarks: The initial bookmarks, as event numbers by name.
@@ -51,7 +54,7 @@ class Session:
             raise ValueError(f"cluster={cluster!r}: must be an electionlab.Cluster")
         if not cluster.records:
             raise ValueError("cluster: must have record=True; one with record=False cannot go back")
-        places = checked_positions(positions, cluster.actors)
+        places = places_of(cluster.trace, positions)
         options = {
             "by_hand": by_hand,
             "bookmarks": checked_bookmarks(bookmarks, cluster.last_event),
@@ -125,21 +128,30 @@ class Session:
         raise ValueError(f"what={what!r}: must be 'trace' or 'html'")
 
 
-def checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
-    """Converts node positions to the web page's format. Raises ValueError if they are invalid."""
+def places_of(trace: Trace, positions: Positions | None) -> dict[str, list[float]] | None:
+    """Returns the nodes' positions by id for the web page, or None for the page's own circle.
+
+    Raises:
+        ValueError: A key of ``positions`` is not a node, or a value is not a position.
+    """
     if positions is None:
-        return None
+        if trace.topology.edges is None:
+            return None
+        positions = placement.positions(trace.topology, trace.labels[trace.nodes :])
     if not isinstance(positions, Mapping):
         raise ValueError(f"positions={positions!r}: must be a dict {{node: (x, y)}}")
+    ids = {label: number for number, label in enumerate(trace.labels, start=1)}
     found = {}
     for node, place in positions.items():
-        number = whole_number("positions", node, 1, actors)
+        number = ids.get(checked_label("positions", node))
+        if number is None:
+            raise ValueError(f"positions={node!r}: must be one of the nodes {reprlib.repr([*ids])}")
         try:
             x, y = (float(value) for value in place)
         except (TypeError, ValueError):
             x = y = math.nan
         if not (math.isfinite(x) and math.isfinite(y)):
-            raise ValueError(f"positions[{number}]={place!r}: must be two finite numbers")
+            raise ValueError(f"positions[{node!r}]={place!r}: must be two finite numbers")
         found[str(number)] = [x, y]
     return found
 

@@ -488,7 +488,7 @@ class Trace:
         path: str | os.PathLike[str],
         *,
         title: str | None = None,
-        positions: Mapping[int, tuple[float, float]] | None = None,
+        positions: Mapping[Any, tuple[float, float]] | None = None,
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
     ) -> None:
@@ -503,7 +503,7 @@ class Trace:
             path: The file to write. An existing file is replaced atomically.
             title: The page title. By default it shows the protocol, node count and seed.
             positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
-                By default they form a ring.
+                By default they follow the protocol's topology, or else form a ring.
             bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
                 simple view shows each caption when the run reaches its event. In the full view,
                 click one to jump to it.

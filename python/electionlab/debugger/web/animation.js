@@ -87,7 +87,8 @@ class RunAnimation {
         }
         for (const row of this.rows) {
             row.fields ??= {};
-            const at = row.time_ns / 1e6, says = row.message_kind ? categoryOf(row) : "";
+            const at = row.time_ns / 1e6;
+            const says = row.message_kind ? categoryOf(row, this.about) : "";
             const flight = row.other_ns / 1e6 - at;
             if (row.kind === "send" && flight > 0 && flight < FAR_MS && flights.length < 400) {
                 flights.push(flight);
@@ -150,7 +151,7 @@ class RunAnimation {
             yes = voters.filter((k) => k === n || behind.some((x) => x.from === k)).length;
         }
         return { role, since, left, yes, no, seated: yes > 0, node, for: node.votes?.for ?? n,
-            voters: voters.length, membership: membershipOf(n, state) };
+            voters: voters.length, membership: membershipOf(n, state, this.about) };
     }
 
     // Returns the visible messages. `share` is the fraction of its path that a message has covered.
@@ -159,11 +160,8 @@ class RunAnimation {
         for (const [key, p] of Object.entries(this.stateAt(t).pending)) {
             if (p.kind !== "message" || p.at === null) continue;
             const share = p.at > p.sent ? clip((t - p.sent) / (p.at - p.sent), 0, 1) : 1;
-            // A message that carries a list of visited nodes or an id is labelled with it.
-            const carries = p.fields?.visited?.join(" ") ?? (Number.isInteger(p.fields?.id)
-                ? String(p.fields.id) : "");
-            found.push({ key, from: p.peer, to: p.node, says: categoryOf(p), share, faded: 0,
-                carries });
+            found.push({ key, from: p.peer, to: p.node, says: categoryOf(p, this.about), share,
+                faded: 0, carries: this.carriedBy(p.fields) });
         }
         for (const { key, from, to, says, sent, at } of this.lost) {
             // A message that is dropped when it is sent appears briefly, and fades before it is
@@ -175,6 +173,15 @@ class RunAnimation {
                 : (0.42 * Math.min(t - at, end - at)) / (end - at) });
         }
         return found;
+    }
+
+    // A message that carries a list of visited nodes or an id shows it.
+    carriedBy(fields) {
+        const { about } = this, { visited, id } = fields ?? {};
+        const short = (label, most) =>
+            (about.id(label) ? about.shortName(about.id(label), most) : String(label));
+        if (Array.isArray(visited)) return visited.map((label) => short(label, 4)).join(" ");
+        return Number.isInteger(id) || about.id(id) ? short(id, 7) : "";
     }
 
     // The sides of a partitioned network, and how far they have drifted apart, 0 to 1.
@@ -197,7 +204,8 @@ class RunAnimation {
     // True if no election is in progress: one node leads, and all live voters follow it.
     settled(state) {
         const live = Object.values(state.nodes).slice(0, this.about.members)
-            .filter((x, i) => x.role !== "down" && membershipOf(i + 1, state) === "voter");
+            .filter((x, i) => x.role !== "down" &&
+                membershipOf(i + 1, state, this.about) === "voter");
         const leads = live.filter((x) => x.role === "leader").length;
         const starting = Object.values(state.pending)
             .some((p) => p.kind === "start" && p.at <= state.now);
@@ -215,7 +223,7 @@ class RunAnimation {
             if (row.kind !== "deliver" && row.kind !== "drop") continue;
             const at = row.time_ns / 1e6, sent = row.other_ns === undefined ? at
                 : row.other_ns / 1e6;
-            const says = categoryOf(row), routine = says === "beat" || says === "ack" ||
+            const says = categoryOf(row, this.about), routine = says === "beat" || says === "ack" ||
                 calm[row.step - this.states[0].event];
             const pace = (routine ? PACE.routine : PACE.election) * scale;
             for (let i = slot(sent); i < slot(at); i++) if (weight[i] < pace) weight[i] = pace;

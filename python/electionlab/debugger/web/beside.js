@@ -43,8 +43,8 @@ class BranchComparison extends Pane {
             for (const path of new Set([...a.keys(), ...b.keys()])) {
                 const [x, y] = [a.get(path), b.get(path)];
                 if (path.startsWith("timers.") || words(x) === words(y)) continue;
-                rows.push(make("tr", {}, make("td", { text: n }),
-                    make("td", { text: path === "epoch" ? this.about.epoch_word : path }),
+                rows.push(make("tr", {}, make("td", { text: this.about.name(n) }),
+                    fieldName(path === "epoch" ? this.about.epoch_word : path),
                     make("td", { text: words(x) }), make("td", { text: words(y) })));
             }
         }

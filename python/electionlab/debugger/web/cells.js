@@ -18,14 +18,15 @@ function newestConfiguration({ nodes }) {
 
 const isJoint = (configuration) => configuration?.old_voters.length > 0;
 
-const votersOf = (configuration, { members }) => (configuration
-    ? [...new Set([...configuration.old_voters, ...configuration.voters])]
-    : Array.from({ length: members }, (_, i) => i + 1));
+// The ids of the voters.
+const votersOf = (configuration, about) => (configuration
+    ? [...new Set([...configuration.old_voters, ...configuration.voters])].map((v) => about.id(v))
+    : Array.from({ length: about.members }, (_, i) => i + 1));
 
-function membershipOf(n, snapshot) {
+function membershipOf(n, snapshot, about) {
     const configuration = snapshot.nodes[n].log && newestConfiguration(snapshot);
-    if (!configuration || votersOf(configuration, {}).includes(n)) return "voter";
-    return configuration.learners.includes(n) ? "learner" : "not a member";
+    if (!configuration || votersOf(configuration, about).includes(n)) return "voter";
+    return configuration.learners.includes(about.label(n)) ? "learner" : "not a member";
 }
 
 // Such as "2 of 3", or "2 of 3 and 3 of 5" in a joint configuration.
@@ -74,9 +75,10 @@ class LogCells {
     }
 
     buildRow(n) {
-        const item = { n, name: make("span", { text: `node ${n}` }) };
-        item.picker = make("select", { "aria-label": `membership of node ${n}`, onchange: () => {
-            this.command(MEMBERSHIP_COMMANDS[item.picker.value], { member: n });
+        const { about } = this, title = `node ${about.name(n)}`;
+        const item = { n, name: make("span", { title, text: `node ${about.shortName(n, 11)}` }) };
+        item.picker = make("select", { "aria-label": `membership of ${title}`, onchange: () => {
+            this.command(MEMBERSHIP_COMMANDS[item.picker.value], { member: about.label(n) });
             item.picker.value = item.membership; // until the leader has made the change
         } }, ...Object.keys(MEMBERSHIP_COMMANDS).map((text) => make("option", { text })));
         item.row = make("tr", { "data-log": n },
@@ -103,7 +105,7 @@ class LogCells {
         };
         fill(this.head, indexes.map((i) => make("td", { text: i > 0 ? i : "" })));
         this.rows.forEach((item, k) => {
-            const membership = membershipOf(item.n, snapshot);
+            const membership = membershipOf(item.n, snapshot, this.about);
             if (membership !== item.membership) item.picker.value = item.membership = membership;
             Object.assign(item.picker, { hidden: fixed, disabled: this.propose.disabled });
             item.name.className = `el-log-of-${nodes[k].role}`;

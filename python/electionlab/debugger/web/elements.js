@@ -71,37 +71,6 @@ function download(name, text, type) {
     setTimeout(() => URL.revokeObjectURL(address), 1000);
 }
 
-// Returns the coordinates of the nodes around (0, 0). Unless `positions` is given, the members lie
-// on a ring and the services in its middle.
-function placesOf({ members, actors, positions }, radius) {
-    const places = [null];
-    if (positions) {
-        const all = Object.values(positions);
-        const xs = all.map((p) => p[0]), ys = all.map((p) => p[1]);
-        const middle = [(Math.min(...xs) + Math.max(...xs)) / 2,
-            (Math.min(...ys) + Math.max(...ys)) / 2];
-        const half = Math.max(Math.max(...xs) - middle[0], Math.max(...ys) - middle[1], 1e-9);
-        for (let n = 1; n <= actors; n++) {
-            const p = positions[n] || middle;
-            places.push({ x: (radius * (p[0] - middle[0])) / half,
-                y: (-radius * (p[1] - middle[1])) / half });
-        }
-        return places;
-    }
-    // Four nodes are placed in an upright square, so that no two of them hide a third.
-    const turn = members === 4 ? 0.5 : 0;
-    for (let n = 0; n < members; n++) {
-        const angle = (2 * Math.PI * (n + turn)) / members;
-        places.push({ x: radius * Math.sin(angle), y: -radius * Math.cos(angle) });
-    }
-    const services = actors - members;
-    for (let n = 0; n < services; n++) {
-        const angle = (2 * Math.PI * (n + 1)) / services, away = services === 1 ? 0 : 0.32 * radius;
-        places.push({ x: away * Math.sin(angle), y: -away * Math.cos(angle) });
-    }
-    return places;
-}
-
 // The category of a message decides its symbol. The categories are a heartbeat and its answer
 // ("beat", "ack"), a request ("ask"), "yes", "no", new log "entries", and a leader's announcement
 // ("lead").
@@ -123,13 +92,14 @@ const CATEGORY_OF_KIND = new Map(Object.entries(CATEGORIES)
 const answerIn = (fields) => ["granted", "accepted", "yes", "ok", "written", "succeeded"]
     .map((name) => fields?.[name]).find((value) => typeof value === "boolean");
 
-function categoryOf({ message_kind: kind, fields, node }) {
+function categoryOf({ message_kind: kind, fields, node }, about) {
     if (kind === "AppendEntries" && fields?.entries) return fields.entries[0] ? "entries" : "beat";
     if (kind === "AppendReply" && fields?.index >= 0) return fields.success ? "ack" : "no";
     const answer = answerIn(fields);
     if (answer !== undefined) return answer ? "yes" : "no";
-    if (kind === "Answer" && fields?.holder !== undefined) return fields.holder === node ? "yes"
-        : "no";
+    if (kind === "Answer" && fields?.holder !== undefined) {
+        return about.id(fields.holder) === node ? "yes" : "no";
+    }
     return CATEGORY_OF_KIND.get(kind) || "ask";
 }
 

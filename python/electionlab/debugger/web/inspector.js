@@ -1,5 +1,10 @@
 // Shows the fields of a node's state, and the list of pending events.
 
+// A table cell with a name such as "extensions.pre_candidate", which may wrap after a dot or an
+// underscore.
+const fieldName = (path) =>
+    make("td", {}, ...path.split(/(?<=[._])/).flatMap((part) => [part, make("wbr", {})]));
+
 class Inspector extends Pane {
     constructor(page) {
         super(page);
@@ -13,7 +18,7 @@ class Inspector extends Pane {
             onchange: (e) => this.select(e.target.value === "" ? null : Number(e.target.value)) },
             make("option", { value: "", text: "last changed" }),
             ...Array.from({ length: this.about.actors }, (_, i) => make("option",
-                { value: i + 1, text: `node ${i + 1}` })));
+                { value: i + 1, text: `node ${this.about.shortName(i + 1, 23)}` })));
     }
 
     // Shows the state of a node, or with null, of the node that the last event changed.
@@ -35,7 +40,8 @@ class Inspector extends Pane {
             } else found.set(path, value);
         };
         const { role, leader, disk, memory, timers, options = {} } = node;
-        walk({ role, leader, epoch: numberOf(node), disk, memory, timers, options }, "");
+        walk({ role, leader: leader ? this.about.label(leader) : "nobody", epoch: numberOf(node),
+            disk, memory, timers, options }, "");
         return found;
     }
 
@@ -71,7 +77,7 @@ class Inspector extends Pane {
                     ...item.slice(0, 100).map((x) => make("tr", {},
                         ...names.map((name) => make("td", { text: words(x[name]) }))))));
             }
-            return path === "leader" && item === 0 ? "nobody" : words(item);
+            return words(item);
         };
         const rows = [];
         let part = "";
@@ -88,7 +94,7 @@ class Inspector extends Pane {
             const name = rest.join(".") || (head === "epoch" ? this.about.epoch_word : head);
             const row = records(item)
                 ? make("tr", {}, make("td", { colspan: 2, text: name }, value(path, item)))
-                : make("tr", {}, make("td", { text: name }), make("td", {}, value(path, item)));
+                : make("tr", {}, fieldName(name), make("td", {}, value(path, item)));
             if (changed(path)) {
                 row.classList.add("el-changed");
                 const old = then.has(path) ? value(path, then.get(path)) : "not set";
@@ -98,7 +104,7 @@ class Inspector extends Pane {
         }
         const gone = [...then.keys()].filter((path) => !now.has(path));
         for (const path of gone) {
-            rows.push(make("tr", { class: "el-changed" }, make("td", { text: path }),
+            rows.push(make("tr", { class: "el-changed" }, fieldName(path),
                 make("td", { text: "removed" })));
         }
         const members = configurationOf(node);
@@ -114,13 +120,14 @@ class Inspector extends Pane {
     entryText(p) {
         if (p.kind !== "message") return make("span",
             { class: "el-what", text: this.page.describe(p) });
+        const way = [p.peer, p.node].map((n) => this.about.shortName(n, 11));
         const carried = p.fields && Object.keys(p.fields).length ? words(p.fields) : "";
         return make("span", { class: "el-what", title: this.page.describe(p) },
             make("span", { class: "el-kind" },
                 draw("svg", { viewBox: "-8 -8 16 16", "aria-hidden": true },
                 this.page.signs.ofKind(p.message_kind, 5)),
                 make("b", { text: p.message_kind }), " ",
-                make("span", { class: "el-way", text: `${p.peer} → ${p.node}` })),
+                make("span", { class: "el-way", text: way.join(" → ") })),
             carried ? make("span", { class: "el-carried", text: carried }) : null);
     }
 

@@ -1,7 +1,12 @@
 // The context menus with the actions on a node or a message.
 
-// Parses the user's input as a number, a boolean or a list if possible, and otherwise as text.
+// Parses the user's input as a number, a boolean or a list if possible, and otherwise as text. The
+// names in a list such as [alice, bob] need no quotes.
 function typedValue(text) {
+    const list = /^\[([^[\]{}"]+)\]$/.exec(text);
+    if (list?.[1].trim()) return list[1].split(",").map((item) => typedValue(item.trim()));
+    if (text === "None") return null;
+    if (/^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))) return text;
     try {
         return JSON.parse(text.replace(/^(True|False)$/, (word) => word.toLowerCase()));
     } catch {
@@ -78,22 +83,21 @@ class Menus extends Pane {
     }
 
     fire(p) {
-        const action = { action: "fire", node: p.node, timer: p.timer };
-        if (p.peer) action.about = p.peer;
+        const action = { action: "fire", node: this.about.label(p.node), timer: p.timer };
+        if (p.peer) action.about = this.about.label(p.peer);
         return this.page.act(action);
     }
 
-    ofNode(node, anchor) {
-        this.page.inspector.select(node); // redraws the ring, which replaces the anchor
-        anchor = this.page.ring.svg.querySelector(`[data-node='${node}']`) ?? anchor;
-        const { role } = this.state.snapshot.nodes[node];
-        const title = `${this.page.nodeName(node)}: ${role}`;
+    ofNode(n, anchor) {
+        this.page.inspector.select(n); // redraws the ring, which replaces the anchor
+        anchor = this.page.ring.svg.querySelector(`[data-node='${n}']`) ?? anchor;
+        const { role } = this.state.snapshot.nodes[n], node = this.about.label(n);
+        const title = `${this.page.nodeName(n)}: ${role}`;
         if (this.page.source.readOnly) return undefined; // the inspector shows its state
         const down = role === "down", paused = role === "paused";
         const timers = Object.values(this.state.snapshot.pending)
-            .filter((p) => p.kind === "timer" && p.node === node);
-        const others = Array.from({ length: this.about.actors }, (_, i) => i + 1)
-            .filter((n) => n !== node);
+            .filter((p) => p.kind === "timer" && p.node === n);
+        const others = this.about.labels.filter((label) => label !== node);
         this.open(anchor, title, [
             down ? ["restart", () => this.page.act({ action: "restart", node })]
                 : ["crash", () => this.page.act({ action: "crash", node })],
@@ -101,24 +105,26 @@ class Menus extends Pane {
                 () => this.page.act({ action: "restart", node, lose_disk: true })]] : []),
             paused ? ["resume", () => this.page.act({ action: "resume", node })]
                 : ["pause", () => this.page.act({ action: "pause", node }), down],
-            ...timers.map((p) => [`time out: ${p.timer}${p.peer ? ` about ${p.peer}` : ""}`,
+            ...timers.map((p) => [
+                `time out: ${p.timer}${p.peer ? ` about ${this.about.name(p.peer)}` : ""}`,
                 () => this.fire(p)]),
             ["isolate",
                 () => this.page.act({ action: "partition", groups: [[node], others] })],
             ...this.about.commands.map(({ name, fields: names }) => this.row(`command: ${name}`,
                 Object.fromEntries(names.map((field) => [field, field])),
                 (fields) => this.page.act({ action: "command", node, command: name, fields }))),
-            ...this.steppingRows(node),
+            ...this.steppingRows(n),
         ]);
     }
 
-    steppingRows(node) {
+    steppingRows(n) {
+        const node = this.about.label(n);
         const row = (action, hints, who = { node }) => this.row(action, hints, (typed) =>
             this.page.act({ action, ...who, ...typed,
                 ...(hints.options && { options: typedFields(typed.options ?? "") }),
                 ...(hints.fields && { fields: typedFields(typed.fields ?? "") }) }));
         const unstarted = Object.values(this.state.snapshot.pending)
-            .some((p) => p.kind === "start" && p.node === node);
+            .some((p) => p.kind === "start" && p.node === n);
         return unstarted ? [row("start", { after_ms: "after_ms" })] : [
             row("tick", { for_ms: "for_ms" }),
             row("set_timer", { timer: "timer", after_ms: "after_ms", about: "about" }),
@@ -132,7 +138,7 @@ class Menus extends Pane {
     ofRun(anchor) {
         this.page.pause();
         this.open(anchor, "Continue from the last event until a condition holds, such as " +
-            "role=leader node=1", [
+            `role=leader node=${this.about.name(1)}`, [
             this.row("run", { until: "condition", within_ms: "within_ms" }, (typed) => {
                 const what = typedFields(typed.until ?? "");
                 this.close();

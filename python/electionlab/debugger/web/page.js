@@ -19,7 +19,7 @@ class Page {
     // The simple view passes its `moment`, which usually lies between two events.
     async start(moment = 0) {
         const reply = await this.source.ask({ do: "hello" });
-        this.about = reply.about;
+        this.about = new About(reply.about);
         this.signs = new Signs(this);
         this.ring = new Ring(this);
         this.diagram = new Diagram(this);
@@ -228,8 +228,8 @@ class Page {
             onchange: (e) => this.ask({ do: "switch", branch: Number(e.target.value) }) });
         this.besidePicker = make("select", { "aria-label": "compare with", "data-do": "compare",
             onchange: (e) => this.beside.compare(e.target.value) });
-        this.groups = make("input", { type: "text", size: 12, placeholder: "1 2 | 3 4 5",
-            "aria-label": "groups of the partition, such as 1 2 | 3 4 5",
+        this.groups = make("input", { type: "text", size: 16, placeholder: this.exampleGroups(),
+            "aria-label": `groups of the partition, such as ${this.exampleGroups()}`,
             onkeydown: (e) => { if (e.key === "Enter") this.partition(); } });
         this.themeButton = b("◐ auto", "theme: light, dark or automatic",
             () => this.frame.nextTheme());
@@ -384,18 +384,30 @@ class Page {
         download(`${protocol}-seed-${seed}-event-${event}.svg`, text, "image/svg+xml");
     }
 
+    // Such as "1 2 | 3 4 5". A name is quoted if it contains a separator.
+    exampleGroups() {
+        const names = this.about.labels.slice(0, Math.min(this.about.members, 5))
+            .map((label) => (/[\s,|"]/.test(label) ? JSON.stringify(label) : label));
+        names.splice(names.length >> 1, 0, "|");
+        return names.join(" ");
+    }
+
     partition() {
-        const groups = this.groups.value.split("|")
-            .map((group) => group.split(/[\s,]+/).filter(Boolean).map(Number));
-        if (groups.length < 2 || groups.flat().some((n) => !Number.isInteger(n))) {
-            return this.say("List the nodes on each side, such as 1 2 | 3 4 5.", true);
+        const groups = [[]], { about } = this;
+        for (const [word] of this.groups.value.matchAll(/"(?:[^"\\]|\\.)*"|\||[^\s,|]+/g)) {
+            if (word === "|") groups.push([]);
+            else groups.at(-1).push(about.label(about.id(word)) ?? typedValue(word));
+        }
+        if (groups.length < 2) {
+            return this.say(`List the nodes on each side, such as ${this.exampleGroups()}.`, true);
         }
         return this.act({ action: "partition", groups });
     }
 
-    nodeName(node) {
-        const kind = this.about.kinds[node - 1];
-        return kind === "member" ? `node ${node}` : `${kind} (${node})`;
+    nodeName(n) {
+        const kind = this.about.kinds[n - 1], label = this.about.label(n);
+        if (kind === "member") return `node ${label}`;
+        return typeof label === "number" ? `${kind} (${label})` : label;
     }
 
     describe(p) {
@@ -406,7 +418,7 @@ class Page {
         }
         if (p.kind === "timer") {
             return `${this.nodeName(p.node)}: timer ` +
-                `${p.timer}${p.peer ? ` about node ${p.peer}` : ""}`;
+                `${p.timer}${p.peer ? ` about ${this.nodeName(p.peer)}` : ""}`;
         }
         if (p.kind === "start") return `${this.nodeName(p.node)} starts`;
         if (p.kind === "action") return `action: ${words(p.fields)}`;
@@ -475,7 +487,7 @@ class Page {
             ...branches.map(option).filter((_, i) => i !== branch));
         this.besidePicker.value = compared;
         const leaders = Object.entries(snapshot.nodes).filter(([, n]) => n.role === "leader");
-        const names = leaders.map(([n]) => n);
+        const names = leaders.map(([n]) => this.about.name(n));
         const quorum = this.about.quorum
             ? `, quorum ${quorumOf(newestConfiguration(snapshot), this.about)}` : "";
         const who = names.length > 1 ? `split brain: nodes ${names.join(", ")} act as leader`

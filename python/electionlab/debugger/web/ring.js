@@ -5,7 +5,8 @@ const SMALLEST = [-135, -130, 135, 130]; // the initial bounds of the ring's SVG
 class Ring extends Pane {
     constructor(page) {
         super(page);
-        this.places = placesOf(this.about, 105);
+        this.places = this.about.places(105);
+        this.nameLength = this.about.longestName(NAME_LENGTH);
         this.extent = [...SMALLEST];
         this.svg = draw("svg", { class: "el-ring", viewBox: "-135 -130 270 260", role: "group",
             "aria-label": "nodes and messages" });
@@ -72,32 +73,38 @@ class Ring extends Pane {
         if (what === "message") return this.page.menus.ofMessage(rest, anchor);
         const [from, to] = rest.split(" ").map(Number);
         const both = this.state.snapshot.cuts.includes(`${to} ${from}`);
-        return this.page.act({ action: "heal", sender: [from], receiver: [to], both_ways: both });
+        return this.page.act(this.onLink("heal", from, to, both));
+    }
+
+    onLink(action, from, to, bothWays) {
+        return { action, sender: [this.about.label(from)], receiver: [this.about.label(to)],
+            both_ways: bothWays };
     }
 
     cutAcross(a, b) {
         if (Math.hypot(b.x - a.x, b.y - a.y) < 8) return;
         const side = (p, q, r) => (q.x - p.x) * (r.y - p.y) - (q.y - p.y) * (r.x - p.x);
-        const crossed = [];
-        const n = this.about.actors;
+        const crossed = [], n = this.about.actors;
+        let between = 0;
         for (let i = 1; i <= n; i++) {
             for (let j = i + 1; j <= n; j++) {
                 const [p, q] = [this.places[i], this.places[j]];
-                if (side(a, b, p) * side(a, b, q) < 0 && side(p, q, a) * side(p, q, b) < 0) {
-                    crossed.push([i, j]);
-                }
+                if (!this.about.linked(i, j) || side(a, b, p) < 0 === side(a, b, q) < 0) continue;
+                between++;
+                if (side(p, q, a) * side(p, q, b) < 0) crossed.push([i, j]);
             }
         }
         if (!crossed.length) return this.page.say("the line crosses no link");
         const left = [], right = [];
-        for (let i = 1; i <= n; i++) (side(a, b, this.places[i]) < 0 ? left : right).push(i);
+        for (let i = 1; i <= n; i++) {
+            (side(a, b, this.places[i]) < 0 ? left : right).push(this.about.label(i));
+        }
         // A line that crosses every link between its two sides partitions the network. A shorter
         // line cuts single links.
-        if (crossed.length === left.length * right.length) {
+        if (crossed.length === between) {
             return this.page.act({ action: "partition", groups: [left, right] });
         }
-        return this.page.act(...crossed.map(([from, to]) => ({ action: "cut", sender: [from],
-            receiver: [to], both_ways: true })));
+        return this.page.act(...crossed.map(([from, to]) => this.onLink("cut", from, to, true)));
     }
 
     radius() {
@@ -117,14 +124,22 @@ class Ring extends Pane {
         const drag = [...svg.children].filter((child) => child.dataset.drag !== undefined);
         const links = draw("g", { "pointer-events": "none" });
         const cut = new Set(snapshot.cuts);
-        if (!this.about.positions) {
+        const { edges, directed } = this.about.topology;
+        if (!this.about.positions && !edges) {
             links.append(draw("circle", { r: 105, fill: "none", stroke: theme.light,
                 "stroke-width": 0.6, "stroke-dasharray": "1 5" }));
+        }
+        for (const [a, b] of edges ?? []) {
+            if (cut.has(`${a} ${b}`) || cut.has(`${b} ${a}`)) continue;
+            links.append(draw("path", { "data-edge": `${a} ${b}`, fill: "none", stroke: theme.grey,
+                "stroke-width": 0.8,
+                d: linkPath(this.places[a], this.places[b], directed ? 0.4 * r : 0) }));
         }
         if (actors <= 14) {
             const used = new Set(this.state.timeline.links.map(String));
             for (let a = 1; a <= actors; a++) {
                 for (let b = a + 1; b <= actors; b++) {
+                    if (edges && b <= this.about.members) continue;
                     if (cut.has(`${a} ${b}`) || cut.has(`${b} ${a}`)) continue;
                     const [p, q] = [this.places[a], this.places[b]];
                     links.append(draw("line", { x1: p.x, y1: p.y, x2: q.x, y2: q.y,
@@ -177,9 +192,12 @@ class Ring extends Pane {
 
     paintCuts(cut, active) {
         const theme = this.page.colours(), group = draw("g", {});
-        const few = cut.size <= 120;
-        for (const pair of cut) {
-            const [a, b] = pair.split(" ").map(Number);
+        // A protocol may leave its topology, as a ring does to skip a crashed node.
+        const used = new Set(this.state.timeline.links.map(String));
+        const shown = [...cut].map((pair) => pair.split(" ").map(Number)).filter(([a, b]) =>
+            this.about.linked(a, b) || used.has(`${Math.min(a, b)},${Math.max(a, b)}`));
+        const few = shown.length <= 120;
+        for (const [a, b] of shown) {
             const both = cut.has(`${b} ${a}`);
             if (both && b < a) continue;
             const [p, q] = [this.places[a], this.places[b]];
@@ -187,9 +205,10 @@ class Ring extends Pane {
             const x = p.x + share * (q.x - p.x), y = p.y + share * (q.y - p.y);
             const mark = few ? draw("path", { d: `M${x - 4} ${y - 4}l8 8m0 -8l-8 8`,
                 stroke: theme.alarm, "stroke-width": 2 }) : null;
-            const title = `link from ${a} to ${b}${both ? " and back" : ""} is cut`;
+            const title = `link from ${this.about.name(a)} to ${this.about.name(b)}` +
+                `${both ? " and back" : ""} is cut`;
             const can = active && few && !this.page.source.readOnly;
-            group.append(draw("g", { "data-key": `cut ${pair}`, ...(can ? { role: "button",
+            group.append(draw("g", { "data-key": `cut ${a} ${b}`, ...(can ? { role: "button",
                 tabindex: -1, "aria-label": `${title}: restore` } : {}) },
                 draw("title", { text: title + (can ? " (click to restore it)" : "") }),
                 draw("line", { x1: p.x, y1: p.y, x2: q.x, y2: q.y, stroke: theme.alarm,
@@ -233,12 +252,19 @@ class Ring extends Pane {
         const big = r > 8, service = this.about.kinds[n - 1] !== "member";
         const chosen = active && this.page.inspector.selected === n;
         const few = this.about.members <= 9; // with more, words would overlap
-        const membership = membershipOf(n, snapshot),
+        const membership = membershipOf(n, snapshot, this.about),
             lines = membership === "voter" ? [] : [membership];
+        // A service without a number has its name below it.
+        const inside = service && typeof this.about.label(n) === "string" ? ""
+            : this.about.shortName(n, NAME_LENGTH);
+        if (few && !service && inside !== this.about.name(n)) {
+            lines.unshift(this.about.shortName(n, 23));
+        }
         if (service) {
             lines.push(this.about.kinds[n - 1]);
             for (const { title, rows } of holdings(node, now)) {
-                lines.push(rows.length === 1 && rows[0].owner ? `${rows[0].name} ${rows[0].owner}`
+                const owner = rows.length === 1 && this.about.id(rows[0].owner);
+                lines.push(owner ? `${rows[0].name} ${this.about.shortName(owner, 11)}`
                     : rows.length === 1 && !rows[0].notes.length ? rows[0].name
                     : `${title}: ${rows.length}`);
             }
@@ -248,7 +274,7 @@ class Ring extends Pane {
         if (big && node.votes) lines.push(few ? votesOf(node, n, this.about)
             : `${node.votes.count} votes`);
         if (few && !service && role !== "leader" && node.role !== "down") {
-            lines.push(node.leader ? `follows ${node.leader}` : "follows nobody");
+            lines.push(`follows ${node.leader ? this.about.shortName(node.leader, 11) : "nobody"}`);
         }
         const timers = Object.entries(node.timers).sort((a, b) => a[1] - b[1]);
         const arcs = [];
@@ -280,7 +306,8 @@ class Ring extends Pane {
         const box = [left, place.y + y - size, left + wide, place.y + y - size + height];
         const title = `${this.page.nodeName(n)}, ` +
             `${startsSoon(snapshot, n) ? "not started yet" : node.role}` +
-            (node.leader ? `, follows ${node.leader}` : "") + `, ${name} ${number}`;
+            (node.leader ? `, follows ${this.about.name(node.leader)}` : "") +
+            `, ${name} ${number}`;
         const down = role === "down";
         const move = `translate(${place.x} ${place.y})`;
         label.setAttribute("transform", move);
@@ -298,9 +325,10 @@ class Ring extends Pane {
                 stroke: down ? "#767676" : "#000000",
                 "stroke-width": node.role === "leader" ? 2 : 1.1,
                 "stroke-dasharray": node.role === "paused" ? "3 2" : null }),
-            draw("text", { "font-size": Math.max(r * 0.95, 5), "text-anchor": "middle",
+            draw("text", { "text-anchor": "middle",
+                "font-size": Math.max(fitting(this.nameLength, 1.85 * r, 0.95 * r), 5),
                 dy: "0.35em", fill: down ? "#000000" : style.text, "font-weight": "bold",
-                "pointer-events": "none", text: n,
+                "pointer-events": "none", text: inside,
                 ...(down ? { "paint-order": "stroke", stroke: "#ffffff", "stroke-width": 3 }
                 : {}) })), box];
     }
@@ -327,7 +355,7 @@ class Ring extends Pane {
                 : clip((now - p.sent) / (p.at - p.sent), 0, 1);
             const x = from.x + share * (to.x - from.x), y = from.y + share * (to.y - from.y);
             const colour = this.page.signs.colour(p.message_kind);
-            const says = categoryOf(p), answered = says === "yes" || says === "no";
+            const says = categoryOf(p, this.about), answered = says === "yes" || says === "no";
             const text = this.page.describe(p) + (far ? "" : `, arrives at ${ms(p.at)}`);
             const label = named && !this.page.signs.styles.get(p.message_kind)?.routine
                 ? this.messageLabel(p.message_kind, { x, y }, { x: uy, y: -ux }, colour, taken)
@@ -403,4 +431,4 @@ const numberOf = (node) => (node.role === "down" ? node.disk?.current_term ?? 0 
 // Formats a node's votes as "2 of 5 votes", where 5 is the number of voters.
 const votesOf = (node, n, about) =>
     `${node.votes.count} of ${votersOf(configurationOf(node), about).length} votes` +
-    (node.votes.for === n ? "" : ` for ${node.votes.for}`);
+    (node.votes.for === n ? "" : ` for ${about.shortName(node.votes.for, 11)}`);

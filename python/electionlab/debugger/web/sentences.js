@@ -9,39 +9,54 @@ const capital = (text) => text[0].toUpperCase() + text.slice(1);
 const nodesOf = (list) => (list.length === 1 ? `node ${list[0]}`
     : `nodes ${list.slice(0, -1).join(", ")} and ${list[list.length - 1]}`);
 
-// The main rule of each protocol, which is shown before the first event.
-const RULES = {
-    raft: "Each node waits for a random time, its timeout. Its ring shows how much is left.",
-    raft_log: "The leader copies its log to the others. An entry turns solid once committed.",
-    bully: "The rule of Bully: the live node with the highest number leads.",
-    ring: "A list travels around the ring. The highest number on it will lead.",
-    le_lann: "Every number travels around the ring once. The node with the highest number leads.",
-    chang_roberts: "Each node sends its number around the ring. A node with a higher number " +
-    "stops it.",
-    franklin: "Each node compares its number with both neighbours. Only the highest of three " +
-    "goes on.",
-    peterson: "Each node compares its number with those of two neighbours. About half give up " +
-    "each time.",
-    hirschberg_sinclair: "Each node asks its neighbours, then twice as far. A higher node stops " +
-    "it.",
-    itai_rodeh: "These nodes have no numbers, so each one draws a number at random.",
-    flood_max: "In each round, every node passes on the highest number that it knows.",
-    zk_recipe: "Each node creates a numbered entry in the service. The smallest number leads.",
-    zk_lock: "Each node tries to create the same entry in the service. The first one leads.",
-    zab: "Each node votes for the node with the newest data. A majority must agree.",
-    garcia_molina: "Each node asks the higher ones whether they are alive. The highest one " +
-    "coordinates.",
-    invitation: "Each node leads its own group. Groups that meet are merged into one.",
-    lease: "A manager grants leadership for a limited time. That is a lease.",
-    kubernetes: "The leader's name is stored in one record. The leader must renew it in time.",
-    etcd: "Each node writes a key with a lease. The oldest key leads.",
-    paxos: "A node that wants to decide needs a majority twice: for a promise, and for a value.",
-    multi_paxos: "Each node waits to hear from a leader. The first to time out asks for promises.",
-    viewstamped: "The nodes take turns: node 1 leads view 1, node 2 leads view 2.",
-    heartbeat: "Each node sends heartbeats. The lowest node that is not suspected leads.",
-    swim: "Each node asks another whether it is alive. The lowest live node leads.",
-    omega: "Each node counts accusations. The node that was accused least leads.",
-};
+// Returns the sentences about a protocol's main rule, which are shown before the first event.
+function rulesOf(about) {
+    const id = about.labelWord, first = about.name(1), last = about.name(about.members);
+    const second = about.name(Math.min(2, about.members));
+    const byRank = {
+        bully: `The rule of Bully: the live node with the highest ${id} leads.`,
+        ring: `A list travels around the ring. The highest ${id} on it will lead.`,
+        le_lann: `Every ${id} travels around the ring once. The node with the highest ${id} leads.`,
+        chang_roberts: `Each node sends its ${id} around the ring. A node with a higher ${id} ` +
+            "stops it.",
+        franklin: `Each node compares its ${id} with both neighbours. Only the highest of three ` +
+            "goes on.",
+        peterson: `Each node compares its ${id} with those of two neighbours. About half give up ` +
+            "each time.",
+        hirschberg_sinclair: "Each node asks its neighbours, then twice as far. A higher node " +
+            "stops it.",
+        flood_max: `In each round, every node passes on the highest ${id} that it knows.`,
+        garcia_molina: "Each node asks the higher ones whether they are alive. The highest one " +
+            "coordinates.",
+        heartbeat_election: "Each node sends heartbeats. The lowest node that is not suspected " +
+            "leads.",
+        swim: "Each node asks another whether it is alive. The lowest live node leads.",
+    }[family(about)];
+    if (byRank) {
+        return [byRank, id === "name" &&
+            `Names are sorted, so ${first} is the lowest and ${last} the highest.`];
+    }
+    return [{
+        raft: "Each node waits for a random time, its timeout. Its ring shows how much is left.",
+        raft_log: "The leader copies its log to the others. An entry turns solid once committed.",
+        itai_rodeh: `These nodes have no ${id}s, so each one draws a number at random.`,
+        zk_recipe: "Each node creates a numbered entry in the service. The smallest number leads.",
+        zk_lock: "Each node tries to create the same entry in the service. The first one leads.",
+        zab: "Each node votes for the node with the newest data. A majority must agree.",
+        invitation: "Each node leads its own group. Groups that meet are merged into one.",
+        lease: "A manager grants leadership for a limited time. That is a lease.",
+        kubernetes_lease: "The leader's name is stored in one record. The leader must renew it " +
+            "in time.",
+        etcd_recipe: "Each node writes a key with a lease. The oldest key leads.",
+        paxos: "A node that wants to decide needs a majority twice: for a promise, and for a " +
+            "value.",
+        multi_paxos: "Each node waits to hear from a leader. The first to time out asks for " +
+            "promises.",
+        viewstamped: `The nodes take turns: node ${first} leads view 1, node ${second} leads ` +
+            "view 2.",
+        omega: "Each node counts accusations. The node that was accused least leads.",
+    }[family(about)]];
+}
 
 // The facts about the run so far that the narrators below need.
 class NarrationState {
@@ -60,6 +75,9 @@ class NarrationState {
         this.shownKeys.add(key);
         return text;
     }
+    name(n) {
+        return this.about.name(n);
+    }
     get up() {
         return this.voters.filter((n) => !this.down.has(n)).length;
     }
@@ -76,7 +94,7 @@ class NarrationState {
 function raft(run) {
     const asks = new Map(), yes = new Map(), won = new Set();
     return (row) => {
-        const { node, kind, peer, epoch: term, fields } = row;
+        const { node, kind, peer, epoch: term, fields } = row, name = run.name(node);
         if (kind === "timer" && row.timer === "election" && row.role === "candidate") {
             const rivals = [...asks].some(([other, of]) => other !== node && of === term);
             const tied = !won.has(term - 1) && [...asks.values()].includes(term - 1);
@@ -84,27 +102,27 @@ function raft(run) {
             yes.set(node, new Set([node]));
             if (run.up < run.need) {
                 return run.once(`few ${run.up}`,
-                    `Node ${node} asks for votes, but only ${count(run.up)} of ${count(run.n)} ` +
+                    `Node ${name} asks for votes, but only ${count(run.up)} of ${count(run.n)} ` +
                     `nodes are alive. It needs ${count(run.need)} votes.`);
             }
-            if (rivals) return `Node ${node} times out almost at the same moment, so it asks for ` +
+            if (rivals) return `Node ${name} times out almost at the same moment, so it asks for ` +
                 `votes too.`;
-            if (tied) return `Node ${node} times out first this time, so it asks again, in term ` +
+            if (tied) return `Node ${name} times out first this time, so it asks again, in term ` +
                 `${term}.`;
-            if (run.lastLeader) return `Node ${node} has not heard from a leader in time, so it ` +
+            if (run.lastLeader) return `Node ${name} has not heard from a leader in time, so it ` +
                 `asks for votes in term ${term}.`;
-            return `Node ${node} is the first to time out, so it asks for votes in term ${term}.`;
+            return `Node ${name} is the first to time out, so it asks for votes in term ${term}.`;
         }
         if (kind === "send" && row.message_kind === "VoteReply") {
             if (fields.granted) {
                 return run.once("yes",
-                    `Each node has one vote per term. Node ${node} still has its vote, so it ` +
+                    `Each node has one vote per term. Node ${name} still has its vote, so it ` +
                     `says yes.`);
             }
             if (asks.get(node) === fields.term) return run.once("own",
-                `Node ${node} has voted for itself, so it says no.`);
+                `Node ${name} has voted for itself, so it says no.`);
             return run.once("no",
-                `Node ${node} cannot vote for node ${peer} in this term, so it says no.`);
+                `Node ${name} cannot vote for node ${run.name(peer)} in this term, so it says no.`);
         }
         if (kind === "deliver" && row.message_kind === "VoteReply" && fields.granted) {
             yes.set(node, (yes.get(node) || new Set([node])).add(peer));
@@ -113,10 +131,10 @@ function raft(run) {
             const votes = yes.get(node)?.size ?? run.need;
             won.add(term);
             return `${capital(count(votes))} of ${count(run.n)} votes are a majority, so node ` +
-                `${node} leads term ${term}.`;
+                `${name} leads term ${term}.`;
         }
         if (kind === "view" && row.role === "follower" && run.roles.get(node) === "leader") {
-            return `Node ${node} sees term ${term}. That is newer than its own, so it steps ` +
+            return `Node ${name} sees term ${term}. That is newer than its own, so it steps ` +
                 `down.`;
         }
         return null;
@@ -125,23 +143,24 @@ function raft(run) {
 
 function bully(run) {
     return (row) => {
-        const { node, kind, peer } = row, top = Math.max(...run.live());
+        const { node, kind, peer } = row, name = run.name(node), top = Math.max(...run.live());
         if (kind === "timer" && row.timer === "leader") {
             return run.once(`ask ${run.down.size}`,
-                `Node ${node} hears no leader, so it asks every higher node: are you alive?`);
+                `Node ${name} hears no leader, so it asks every higher node: are you alive?`);
         }
         if (kind === "send" && row.message_kind === "Ok") {
             return run.once(`ok ${run.down.size}`,
-                `Node ${node} is higher than node ${peer}, so it answers: leave it to me.`);
+                `Node ${name} is higher than node ${run.name(peer)}, so it answers: leave it ` +
+                "to me.");
         }
         if (kind === "deliver" && row.message_kind === "Ok" && peer === top && top < run.n) {
             return run.once(`top ${top}`,
-                `No node above node ${top} is alive, so nobody answers it.`);
+                `No node above node ${run.name(top)} is alive, so nobody answers it.`);
         }
         if (kind === "leader") {
             return row.time_ns
-                ? `No higher node has answered node ${node} in time, so node ${node} leads.`
-                : `Node ${node} has the highest number, so it leads.`;
+                ? `No higher node has answered node ${name} in time, so node ${name} leads.`
+                : `Node ${name} has the highest ${run.about.labelWord}, so it leads.`;
         }
         return null;
     };
@@ -149,19 +168,21 @@ function bully(run) {
 
 function lease(run) {
     return (row) => {
-        const { node, kind, fields, peer } = row;
+        const { node, kind, fields, peer } = row, name = run.name(node);
         if (kind === "leader") {
             return run.lastLeader
-                ? `The old lease has expired. Node ${node} asked next, so it leads now.`
-                : `Node ${node} asked first, so it leads. Its ring shows how long the lease lasts.`;
+                ? `The old lease has expired. Node ${name} asked next, so it leads now.`
+                : `Node ${name} asked first, so it leads. Its ring shows how long the lease lasts.`;
         }
-        if (kind === "send" && row.message_kind === "Answer" && fields.holder &&
-            fields.holder !== peer) {
+        const isAnswer = kind === "send" && row.message_kind === "Answer";
+        const holder = isAnswer ? run.about.id(fields.holder) : 0;
+        if (holder && holder !== peer) {
             return run.once("no",
-                `Node ${fields.holder} holds the lease, so the manager says no to node ${peer}.`);
+                `Node ${fields.holder} holds the lease, so the manager says no to node ` +
+                `${run.name(peer)}.`);
         }
         if (kind === "view" && row.role === "follower" && run.roles.get(node) === "leader") {
-            return `Node ${node} sees that its lease has expired, so it steps down.`;
+            return `Node ${name} sees that its lease has expired, so it steps down.`;
         }
         return null;
     };
@@ -175,9 +196,10 @@ const REQUEST_NOTE = /^(accepts|answers|appends|refuses)_(value|change|(joint_)?
 function reasons(run) {
     return (row) => {
         if (row.kind === "leader") return run.once(`leads ${row.node} ${row.epoch}`,
-            `Node ${row.node} leads.`);
+            `Node ${run.name(row.node)} leads.`);
         if (row.kind !== "note" || MINOR_NOTE.test(row.note)) return null;
-        const who = row.node <= run.n ? `Node ${row.node}` : `The ${run.about.kinds[row.node - 1]}`;
+        const who = row.node <= run.n ? `Node ${run.name(row.node)}`
+            : `The ${run.about.kinds[row.node - 1]}`;
         const hasId = row.note && row.note !== "free_text";
         return run.once(hasId ? `note ${row.note}` : row.text.replace(/\d+/g, "#"),
             `${who} ${row.text}.`);
@@ -189,7 +211,7 @@ function raftLog(run) {
     const other = reasons(run);
     return (row) => {
         const isRequest = row.kind === "note" && REQUEST_NOTE.test(row.note);
-        return isRequest ? `Node ${row.node} ${row.text}.` : other(row);
+        return isRequest ? `Node ${run.name(row.node)} ${row.text}.` : other(row);
     };
 }
 
@@ -198,22 +220,22 @@ const NARRATORS = { raft, raft_log: raftLog, bully, lease };
 // --- actions on the nodes and the network --------------------------------------------------------
 
 function describeAction(run, row, animation) {
-    const { node, action } = row, majority = run.about.quorum > 0;
+    const { node, action } = row, name = run.name(node), majority = run.about.quorum > 0;
     const left = `The other ${count(run.up)} are still a majority`;
-    const who = node > run.n ? `The ${run.about.kinds[node - 1]}` : `Node ${node}`;
+    const who = node > run.n ? `The ${run.about.kinds[node - 1]}` : `Node ${name}`;
     if (action === "crash") {
         if (node > run.n) return `${who} crashes, so nobody can become leader.`;
         if (node === run.lastLeader &&
-            run.leader === 0) return `Node ${node} crashes. The others do not know it yet.`;
-        if (!run.voters.includes(node)) return `Node ${node} crashes. It was not a voter.`;
-        if (isJoint(run.configuration)) return `Node ${node} crashes while the voters change.`;
+            run.leader === 0) return `Node ${name} crashes. The others do not know it yet.`;
+        if (!run.voters.includes(node)) return `Node ${name} crashes. It was not a voter.`;
+        if (isJoint(run.configuration)) return `Node ${name} crashes while the voters change.`;
         if (majority && run.up < run.need) {
-            return `Node ${node} crashes. Only ${count(run.up)} of ${count(run.voters.length)} ` +
+            return `Node ${name} crashes. Only ${count(run.up)} of ${count(run.voters.length)} ` +
                 `${run.configuration ? "voters" : "nodes"} are left, which is not a majority.`;
         }
-        if (majority) return `Node ${node} crashes. ${left}, so ` +
+        if (majority) return `Node ${name} crashes. ${left}, so ` +
             `${run.leader ? "the leader stays" : "they can elect a leader"}.`;
-        return `Node ${node} crashes. It was not the leader, so little changes.`;
+        return `Node ${name} crashes. It was not the leader, so little changes.`;
     }
     if (action === "restart") return `${who} restarts. It remembers only what it had written ` +
         `to its disk.`;
@@ -228,7 +250,8 @@ function describeAction(run, row, animation) {
         const sides =
             sidesOf(animation.states[row.step - animation.states[0].event]?.cuts ?? [], run.n);
         if (!sides) return "Some links are cut. The messages on them are lost.";
-        const [few, many] = sides.sort((a, b) => a.length - b.length);
+        const [few, many] = sides.sort((a, b) => a.length - b.length)
+            .map((side) => side.map((n) => run.name(n)));
         return `The network splits: ${nodesOf(few)} cannot reach ${nodesOf(many)}.`;
     }
     return null;
@@ -253,9 +276,10 @@ function sentencesOf(animation) {
 
     if (!found.length && first === 0) {
         say(0, `${capital(count(run.n))} computers need one leader.`);
-        say(0, RULES[family(about)]);
+        for (const rule of rulesOf(about)) say(0, rule);
     } else if (!found.length) {
-        say(states[0].now, run.leader ? `Node ${run.leader} leads, and the others follow it.`
+        say(states[0].now, run.leader
+            ? `Node ${run.name(run.leader)} leads, and the others follow it.`
             : "Nobody leads at this moment.");
     }
     let agreed = animation.settled(states[0]);
@@ -290,7 +314,7 @@ function sentencesOf(animation) {
             const after = run.lostAt === null ? ""
                 : `, ${Math.round(at - run.lostAt)} ms after the crash`;
             const who = newestConfiguration(state) ? "voter" : "node";
-            say(at, `Every live ${who} follows node ${run.leader}${after}.`);
+            say(at, `Every live ${who} follows node ${run.name(run.leader)}${after}.`);
             if (animation.ahead) later(at,
                 run.once("calm",
                 "Nothing changes now until something breaks. Click a node to crash it."));

@@ -3,8 +3,9 @@
 const MAX_HELD = 120;
 const contentOf = ({ name, owner, notes }) => JSON.stringify([name, owner, notes]);
 
-// Returns a service's data as tables with rows {key, name, depth, owner, notes, left, share}. It
-// goes by the field names, so a user's own service with the same fields is shown too.
+// Returns a service's data as tables with rows {key, name, depth, owner, notes, left, share}, where
+// `owner` is a node's label. It goes by the field names, so a user's own service with the same
+// fields is shown too.
 function holdings(node, now) {
     const disk = node.disk || {}, memory = node.memory || {};
     const parts = [];
@@ -31,8 +32,7 @@ function znodesAndSessions({ znodes, sessions }, connection_table) {
     const most = Math.max(...[...links.values()].map((link) => link.ticks_left), 1);
     return [{ title: "znodes", rows: znodes.map(({ path, data, owner, version }) => ({
         key: `znode ${path}`, depth: path === "/" ? 0 : path.split("/").length - 1,
-        name: path === "/" ? "/" : `/${path.split("/").pop()}`, owner: owner ? clients.get(owner)
-        : 0,
+        name: path === "/" ? "/" : `/${path.split("/").pop()}`, owner: clients.get(owner),
         notes: [data !== "" && data !== null ? `= ${words(data)}` : "",
         version ? `version ${version}` : "",
             owner ? `ephemeral, session ${owner}` : "",
@@ -70,8 +70,8 @@ function keysAndLeases({ keys, leases }, service, now) {
 function leaseRecord({ exists, record, resource_version: version }, now) {
     const lasts = 1000 * record.lease_duration_seconds, left = record.renew_time + lasts - now;
     return { title: "Lease object",
-        rows: exists ? [{ key: "Lease object", name: record.holder ? "held by" : "held by nobody",
-        owner: record.holder,
+        rows: exists ? [{ key: "Lease object",
+        name: record.holder === null ? "held by nobody" : "held by", owner: record.holder,
         notes: [`resource version ${version}`, `transitions ${record.leader_transitions}`,
             `renewed at ${brief(record.renew_time)}`],
         left: left > 0 ? `${brief(left)} left of ${brief(lasts)}` : `expired ${brief(-left)} ago`,
@@ -79,10 +79,10 @@ function leaseRecord({ exists, record, resource_version: version }, now) {
 }
 
 function grantedLease({ token, holder }, { until }, now) {
-    const left = (until ?? now) - now, held = holder !== 0 && left > 0;
+    const left = (until ?? now) - now, held = holder !== null && left > 0;
     return { title: "lease",
-        rows: [{ key: "lease", name: held ? "held by" : "free", owner: held ? holder : 0,
-        notes: [`token ${token}`, !held && holder ? `last held by ${holder}` : ""].filter(Boolean),
+        rows: [{ key: "lease", name: held ? "held by" : "free", owner: held ? holder : null,
+        notes: [`token ${token}`, ...(held || holder === null ? [] : [`last held by ${holder}`])],
         ...(held ? { left: `${brief(left)} left`, share: left / 150 } : {}) }] };
 }
 
@@ -120,11 +120,11 @@ class Service extends Pane {
     }
 
     heldRow({ name, depth, notes, owner, left, share }, changed) {
-        const item = make("div", { class: "el-held-row" },
+        const n = this.about.id(owner), item = make("div", { class: "el-held-row" },
             make("span", { class: "el-held-name", text: name }),
-            owner ? make("button", { type: "button", class: "el-owner", text: `node ${owner}`,
+            n ? make("button", { type: "button", class: "el-owner", text: `node ${owner}`,
                 title: `state of node ${owner}`,
-                onclick: () => this.page.inspector.select(owner) }) : null,
+                onclick: () => this.page.inspector.select(n) }) : null,
             ...notes.map((text) => make("span", { class: "el-held-note", text })));
         if (left !== undefined) {
             const bar = make("span", { class: "el-bar-left", "aria-hidden": true },

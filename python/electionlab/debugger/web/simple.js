@@ -107,7 +107,7 @@ class SimpleView {
         if (moment === undefined) this.source.restart?.();
         const turn = this.turn = {}, reply = await this.source.ask({ do: "hello" });
         if (this.turn !== turn || this.closed) return;
-        this.about = reply.about;
+        this.about = new About(reply.about);
         this.undone = [];
         this.numbers.forEach((number, i) => number.setAttribute("aria-current",
             i === this.chapter));
@@ -246,7 +246,8 @@ class SimpleView {
     // Crashes a live node, or restarts a crashed one, at the moment on screen.
     toggleCrash(node) {
         const { role } = this.animation.nodeAt(node, this.t);
-        this.act({ action: role === "down" || role === "absent" ? "restart" : "crash", node });
+        this.act({ action: role === "down" || role === "absent" ? "restart" : "crash",
+            node: this.about.label(node) });
     }
 
     async act(action) {
@@ -337,10 +338,11 @@ class SimpleView {
                 tenures.some((other, k) => k !== i && other.from < to && from < other.to);
             const left = animation.secondsAt(from) / this.axis,
                 width = (animation.secondsAt(to) - animation.secondsAt(from)) / this.axis;
-            const room = width * this.line.clientWidth;
+            const name = this.about.shortName(node, 11);
+            const room = width * this.line.clientWidth - 8 * name.length;
             const bar = make("div",
                 { class: `el-tenure ${beside ? (i % 2 ? "el-lower" : "el-upper") : ""}`,
-                text: room > 140 ? `Node ${node} leads` : room > 24 ? node : "" });
+                text: room > 132 ? `Node ${name} leads` : room > 16 ? name : "" });
             bar.style.left = `${100 * left}%`;
             bar.style.width = `${100 * width}%`;
             return bar;

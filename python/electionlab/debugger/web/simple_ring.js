@@ -37,7 +37,9 @@ function arc(radius, from, to) {
 }
 
 // The font size at which a word of that length fits into a width.
-const fitting = (length, width) => Math.min(13, width / (0.62 * length)).toFixed(1);
+const fitting = (length, width, most = 13) => Math.min(most, width / (0.62 * length)).toFixed(1);
+// A longer name is shortened inside a node.
+const NAME_LENGTH = 7;
 
 class SimpleRing {
     // `view` owns the animation and handles clicks on nodes.
@@ -53,20 +55,23 @@ class SimpleRing {
         this.links = draw("g", {});
         this.layer = draw("g", {}); // messages are drawn below the nodes' labels
         this.flying = new Map();
-        const apart = members > 1 && !about.positions
-            ? 2 * BOX.radius * Math.sin(Math.PI / members) : 2 * NODE.reach;
-        this.fits = apart / (2 * NODE.reach);
+        this.edges = draw("path", { class: "el-edges" });
+        this.drawnCuts = this.drawnPlaces = null;
+        // The nodes of a graph leave room for the edges between them.
+        const apart = members > 1 ? about.spacing(BOX.radius) : 2 * NODE.reach;
+        this.fits = apart / ((about.edges ? 2.4 : 2) * NODE.reach);
+        this.nameSize = Number(fitting(about.longestName(NAME_LENGTH), 54, 27));
         this.nodes = Array.from({ length: actors }, (_, i) => this.buildNode(i + 1));
         this.pills = [0, 1].map(() => draw("g", { opacity: 0 }));
-        clear(this.svg, this.wall, this.links, this.layer, ...this.nodes.map((node) => node.g),
-            ...this.pills);
+        clear(this.svg, this.edges, this.wall, this.links, this.layer,
+            ...this.nodes.map((node) => node.g), ...this.pills);
     }
 
     buildNode(n) {
-        const { members, kinds } = this.view.about, service = n > members,
-            home = placesOf(this.view.about, 1)[n];
+        const { about } = this.view, { members, kinds } = about, service = n > members,
+            home = about.places(1)[n];
         // Messages leave towards the middle, so the label of the topmost node goes above it.
-        const above = !service && home.y < -0.95 && Math.abs(home.x) < 0.2,
+        const above = !service && home.y < -0.9 && Math.abs(home.x) < 0.2,
             parts = { n, service, above };
         const words = service ? 48 : above ? NODE.above : NODE.label;
         parts.track = draw("circle", { class: "el-track" });
@@ -76,7 +81,8 @@ class SimpleRing {
             : draw("circle", { class: "el-body", r: NODE.body });
         parts.seats = service || members > 15 ? [] : Array.from({ length: members },
             () => draw("path", {}));
-        parts.name = draw("text", { class: "el-name", y: 10, text: service ? "" : n });
+        parts.name = draw("text", { class: "el-name", "font-size": this.nameSize,
+            text: service ? "" : about.shortName(n, NAME_LENGTH) });
         parts.term = draw("text", { class: "el-term", y: 19 });
         parts.badge = draw("path", { class: "el-badge" });
         parts.label = draw("text", { class: "el-label", y: words });
@@ -90,8 +96,8 @@ class SimpleRing {
                 { class: "el-term",
                 "font-size": fitting(Math.max(...lines.map((line) => line.length)), 94) }, []);
         }
-        parts.g = draw("g", { "data-node": n }, parts.track, parts.timer, parts.body,
-            ...parts.seats, parts.name, parts.term,
+        parts.g = draw("g", { "data-node": n }, draw("title", { text: about.name(n) }),
+            parts.track, parts.timer, parts.body, ...parts.seats, parts.name, parts.term,
             parts.badge, parts.label, parts.verb,
             draw("circle", { class: "el-halo", r: NODE.reach - 1 }));
         if (!this.view.source.readOnly) {
@@ -112,7 +118,7 @@ class SimpleRing {
         const large = this.view.frame.large ? 1.28 : 1;
         this.scale = Math.min(large, this.fits);
         const radius = BOX.radius - Math.max(this.scale - 1, 0) * 68;
-        const places = placesOf(this.view.about, radius),
+        const places = this.view.about.places(radius),
             parted = this.view.animation.partitionAt(t, s);
         this.wall.setAttribute("opacity", parted?.gap ?? 0);
         if (!parted) return places;
@@ -138,6 +144,7 @@ class SimpleRing {
     draw(t, s) {
         const places = this.place(t, s);
         for (const parts of this.nodes) this.drawNode(parts, places[parts.n], t, s);
+        this.drawEdges(places);
         this.drawLinks(places, t);
         this.drawMessages(places, t, s);
         this.drawReads(places, t, s);
@@ -151,17 +158,18 @@ class SimpleRing {
         const givesWay = state.role === "candidate" && !seated &&
             animation.heard[n].some((x) => x.says === "no" && x.at >= state.since && x.at <= t);
         const role = givesWay ? "follower" : state.role, of = `of ${voters}`,
-            lends = family(about) === "lease";
+            lends = family(about) === "lease", short = (k) => about.shortName(k, NAME_LENGTH);
         const label = {
             follower: givesWay ? "gives way" : membership === "voter" ? "" : membership,
             down: "crashed", absent: "not started", paused: "frozen",
             candidate: seated
             ? (state.for === n
             ? `${yes} ${of} ${/paxos/.test(about.protocol) ? "promises" : "votes"}`
-                : `votes for ${state.for}`) : family(about) === "bully" ? "asks" : "candidate",
+                : `votes for ${short(state.for)}`)
+            : family(about) === "bully" ? "asks" : "candidate",
             leader: seated && 2 * yes <= voters ? `only ${yes} ${of}` : "leader",
             service: about.kinds[n - 1] === "lease manager"
-            ? (node.leader && left > 0 ? `lent to ${node.leader}` : "free") : "",
+            ? (node.leader && left > 0 ? `lent to ${short(node.leader)}` : "free") : "",
         }[role];
         const fresh = (s - animation.secondsAt(state.since)) / 0.45,
             swell = state.since > animation.from &&
@@ -175,14 +183,14 @@ class SimpleRing {
         put(parts.g, { class: `el-node el-is-${role}${seated ? "" : " el-plain"}`,
             "data-membership": membership,
             transform: `translate(${x.toFixed(2)} ${y.toFixed(2)}) scale(${this.scale.toFixed(3)})`,
-            "aria-label": `${service ? about.kinds[n - 1] : `Node ${n}`}, ` +
+            "aria-label": `${service ? about.kinds[n - 1] : `Node ${about.name(n)}`}, ` +
             `${label || role}${number ? `, ${number}` : ""}: ${verb}` }, []);
         if (!service) {
             // A long label would not fit into the disc, so only the number is shown.
-            const short = number.length > 8 ? String(node.epoch) : number;
-            parts.term.textContent = short;
-            parts.term.setAttribute("font-size", fitting(short.length, 52));
-            parts.name.setAttribute("y", number ? 4 : 10);
+            const term = number.length > 8 ? String(node.epoch) : number;
+            parts.term.textContent = term;
+            parts.term.setAttribute("font-size", fitting(term.length, 52));
+            parts.name.setAttribute("y", 0.37 * this.nameSize - (number ? 6 : 0));
             parts.body.setAttribute("r", NODE.body + swell);
         }
         parts.label.textContent = label;
@@ -200,6 +208,20 @@ class SimpleRing {
         }, []));
     }
 
+    // Draws the links of a ring or a graph. Links from all to all are left out.
+    drawEdges(places) {
+        const { edges, directed } = this.view.about.topology, key = JSON.stringify(places);
+        if (!edges || this.drawnPlaces === key) return;
+        this.drawnPlaces = key;
+        const gap = (NODE.body + 2) * this.scale, arrowhead = directed ? 12 * this.scale : 0;
+        const towards = (p, q) => {
+            const share = gap / (Math.hypot(q.x - p.x, q.y - p.y) || 1);
+            return { x: p.x + share * (q.x - p.x), y: p.y + share * (q.y - p.y) };
+        };
+        this.edges.setAttribute("d", edges.map(([a, b]) => linkPath(towards(places[a], places[b]),
+            towards(places[b], places[a]), arrowhead)).join(""));
+    }
+
     // Draws cut links dashed and crossed out, unless they split the network in two.
     drawLinks(places, t) {
         const { cuts } = this.view.animation.stateAt(t),
@@ -208,8 +230,9 @@ class SimpleRing {
         if (this.drawnCuts === drawn) return;
         this.drawnCuts = drawn;
         clear(this.links, ...(drawn ? cuts : []).map((pair) => {
-            const [p, q] = pair.split(" ").map((n) => places[n]), x = 0.4 * p.x + 0.6 * q.x,
-                y = 0.4 * p.y + 0.6 * q.y;
+            const [a, b] = pair.split(" ").map(Number), p = places[a], q = places[b];
+            if (!this.view.about.linked(a, b)) return null;
+            const x = 0.4 * p.x + 0.6 * q.x, y = 0.4 * p.y + 0.6 * q.y;
             return draw("path",
                 { class: "el-cut",
                 d: `M${p.x} ${p.y}L${q.x} ${q.y}M${x - 6} ${y - 6}l12 12m0-12l-12 12` });
@@ -217,7 +240,8 @@ class SimpleRing {
     }
 
     drawMessages(places, t, s) {
-        const seen = new Set(), edge = (NODE.reach - 2) * this.scale;
+        const seen = new Set();
+        const edge = (this.view.about.edges ? NODE.timer : NODE.reach - 2) * this.scale;
         for (const { key, from, to, says, share, faded, carries }
             of this.view.animation.messagesAt(t, s)) {
             seen.add(key);

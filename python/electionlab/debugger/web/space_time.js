@@ -1,6 +1,6 @@
 // The space-time diagram, in which bars show roles and arrows show messages.
 
-const LANE_LABEL = 34;
+const LANE_NAME_LENGTH = 11;
 const MAX_ARROWS = 1500;
 const MAX_CHUNKS = 24;
 
@@ -46,13 +46,18 @@ class Diagram extends Pane {
         const height = top + actors * lane + bottom;
         const now = this.page.shown, t0 = Math.max(now - 0.72 * this.windowMs, 0);
         const t1 = t0 + this.windowMs;
-        const x = (t) => LANE_LABEL + ((t - t0) / (t1 - t0)) * (width - LANE_LABEL - 6);
+        const names = this.about.labels.map((label, i) =>
+            (i >= this.about.members && typeof label === "number" ? "◻" : "") +
+            this.about.shortName(i + 1, LANE_NAME_LENGTH));
+        const nameSize = clip(lane * 0.8, 9, 13) * large;
+        const margin = Math.max(34, 8 + 0.66 * nameSize * Math.max(...names.map((n) => n.length)));
+        const x = (t) => margin + ((t - t0) / (t1 - t0)) * (width - margin - 6);
         const y = (n) => top + (n - 0.5) * lane;
         const svg = draw("svg", { class: "el-space-time", viewBox: `0 0 ${width} ${height}`,
             width, height });
         const clipId = `el-clip-${Math.random().toString(36).slice(2)}`;
-        svg.append(draw("clipPath", { id: clipId }, draw("rect", { x: LANE_LABEL, y: 0,
-            width: width - LANE_LABEL, height })));
+        svg.append(draw("clipPath", { id: clipId }, draw("rect", { x: margin, y: 0,
+            width: width - margin, height })));
         const inside = draw("g", { "clip-path": `url(#${clipId})` });
         svg.append(inside);
         this.paintBars(inside, t0, t1, x, y, lane, theme);
@@ -80,19 +85,18 @@ class Diagram extends Pane {
         for (let n = 1; n <= actors; n++) {
             const service = this.about.kinds[n - 1] !== "member";
             if (lane < 10 && n % 2 === 0 && !service) continue; // only every second label fits
-            svg.append(draw("text", { x: LANE_LABEL - 6, y: y(n) + 4, "text-anchor": "end",
-                "font-size": clip(lane * 0.8, 9, 13) * large, "font-weight": "bold",
-                fill: theme.ink,
-                text: service ? `◻${n}` : n }));
+            svg.append(draw("text", { x: margin - 6, y: y(n) + 4, "text-anchor": "end",
+                "font-size": nameSize, "font-weight": "bold", fill: theme.ink, class: "el-lane",
+                text: names[n - 1] }));
         }
         if (more) {
-            svg.append(draw("text", { x: LANE_LABEL + 4, y: 14, "font-size": 12, fill: theme.alarm,
+            svg.append(draw("text", { x: margin + 4, y: 14, "font-size": 12, fill: theme.alarm,
                 text: more }));
         }
         svg.addEventListener("click", (e) => {
             const box = svg.getBoundingClientRect();
             const t = t0 +
-                ((e.clientX - box.left - LANE_LABEL) / (width - LANE_LABEL - 6)) * (t1 - t0);
+                ((e.clientX - box.left - margin) / (width - margin - 6)) * (t1 - t0);
             this.page.pause();
             this.seekTime(t);
         });
@@ -194,7 +198,7 @@ class Diagram extends Pane {
             const far = p.at === null || p.at - this.page.shown > FAR_MS;
             const at = far ? Math.max(this.page.shown, p.sent ?? 0) + 0.12 * this.windowMs : p.at;
             line(p.sent ?? this.page.shown, p.peer, at, p.node, p.message_kind, false, true,
-                { yes: true, no: false }[categoryOf(p)]);
+                { yes: true, no: false }[categoryOf(p, this.about)]);
         }
         return count > MAX_ARROWS ? `${count - MAX_ARROWS} messages are not drawn: zoom in (+)`
             : "";
