@@ -111,6 +111,13 @@ def make_config(
     return config
 
 
+def _log_end(node: Node) -> tuple[int, int]:
+    """Returns the term and the index of the last entry in a Raft node's log."""
+    if node.log is None:
+        return node["last_log"]["term"], node["last_log"]["index"]
+    return (node.log[-1].term, node.log[-1].index) if node.log else (0, 0)
+
+
 def _state(name: str, text: str) -> Any:
     """Turns the C++ engine's method ``name`` into a property with the docstring ``text``."""
     ask = getattr(_core.Cluster, name)
@@ -376,7 +383,7 @@ class Cluster(Interventions, _core.Cluster):
             return self._as_leader(self.leader)
         ran_out = self.event_count - before >= max_events
         within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
-        state, reason = self._explain()
+        state, reason = self._diagnosis()
         if self.leader is not None:
             reason = f"no agreement on node {self.leader} within {within}: {reason}"
         elif state != "impossible":
@@ -442,6 +449,20 @@ class Cluster(Interventions, _core.Cluster):
     def _as_leader(self, node: Any) -> Leader:
         return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
 
+    def _diagnosis(self) -> tuple[str, str]:
+        """Returns the engine's state and reason, and adds a cause that needs Raft's logs."""
+        state, reason = self._explain()
+        witnesses = self.options.get("witnesses") if state == "no_leader" else None
+        if witnesses:
+            live = [n for n in self.nodes.values() if n.role in ("follower", "candidate")]
+            newest = max(live, key=lambda node: (_log_end(node), node.node not in witnesses))
+            if newest.node in witnesses:
+                reason += (
+                    f"; node {newest.node} has the newest log, but is a witness, so it neither "
+                    "runs for election nor votes for the others"
+                )
+        return state, reason
+
     def explain(self) -> str:
         """Says in one sentence who leads, or why there is no leader or no agreement.
 
@@ -455,7 +476,7 @@ class Cluster(Interventions, _core.Cluster):
             >>> cluster.explain()
             'node 5 is the leader (term 1), and every live node follows it'
         """
-        state, text = self._explain()
+        state, text = self._diagnosis()
         if self.leader is not None:
             leader = self._as_leader(self.leader)
             epoch = f" ({leader.epoch_word} {leader.epoch})" if leader.epoch else ""

@@ -6,6 +6,7 @@ import contextlib
 import copy
 import functools
 import pickle
+import pydoc
 import signal
 import subprocess
 import sys
@@ -487,7 +488,8 @@ def test_engine_internals_are_not_exposed() -> None:
     names = dir(cluster)
     assert {"run", "crash", "command", "fork", "trace", "metrics", "violations"} <= set(names)
     assert not {"run_engine", "trace_copy", "node_fields", "leader_id", "now_ns"} & set(names)
-    assert cluster._leader_id == cluster.leader  # hidden, but still accessible
+    page = pydoc.render_doc(el.Cluster)
+    assert not [word for word in ("run_engine", "trace_copy", "forked", "Overloaded") if word in page]
 
 
 class Counting(el.Cluster):
@@ -559,6 +561,23 @@ def test_two_clusters_run_in_two_threads() -> None:
     for thread in threads:
         thread.join()
     assert together == alone
+
+
+def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+
+    def condition(_: el.Cluster) -> bool:
+        if cluster.event_count < 4:
+            return False
+        assert pool.submit(lambda: cluster.event_count).result() == 4
+        with pytest.raises(ValueError, match="another thread"):
+            pool.submit(cluster.run, lambda c: c.event_count > 8).result()
+        return True
+
+    with ThreadPoolExecutor(1) as pool:
+        assert cluster.run(condition)
+        pool.submit(cluster.undo, 1).result()
+    assert cluster.event_count == 3
 
 
 def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:

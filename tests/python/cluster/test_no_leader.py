@@ -143,3 +143,45 @@ def test_protocols_without_a_majority_give_a_reason_too() -> None:
     ):
         assert said in reason(el.Cluster(el.ChangRoberts(4), seed=1, actions=[fault]))
     assert "nobody won" in reason(el.Cluster(el.Paxos(40), seed=1), 1000)
+
+
+def test_the_explanation_follows_a_run_from_its_start_to_a_split_brain() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    assert "no node has started yet" in cluster.explain()
+    cluster.run_until_leader()
+    assert "nodes 1, 2, 3, 4 do not follow it" in cluster.explain()
+    cluster.run_until_leader(agreed=True)
+    cluster.isolate(5)
+    assert "node 5 cannot reach a quorum" in cluster.explain()
+    cluster.run_until_new_leader()
+    assert "nodes 3, 5 act as leader at once, and node 5 cannot reach" in cluster.explain()
+
+
+def test_elections_that_were_won_are_not_blamed_for_a_later_loss() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=7)
+    cluster.run_until_leader(agreed=True)
+    cluster.crash(5)
+    assert "since node 5 was lost at 203.4 ms: no node has run for election" in cluster.explain()
+
+
+def test_the_explanation_mentions_a_violation() -> None:
+    cluster = el.Cluster(el.Bully(3), seed=1, initial_leader=3, one_leader_at_a_time=True)
+    cluster.isolate(3)
+    cluster.run_until_new_leader()
+    cluster.heal()
+    cluster.run_until_leader(agreed=True)
+    assert "one_leader_at_a_time" in cluster.explain()
+
+
+def test_the_reason_names_a_former_leader_that_is_still_followed() -> None:
+    cluster = el.Cluster(el.RaftLog(3, failure_detector=True), seed=1, initial_leader=1)
+    cluster.run_for(100)
+    cluster.command(1, "RemoveMember", member=1)
+    assert "still follows node 1, which is up" in cluster.run_until_new_leader(2000).reason
+
+
+def test_the_reason_names_a_witness_with_the_newest_log() -> None:
+    for protocol in (el.Raft, el.RaftLog):
+        cluster = el.Cluster(protocol(3, witnesses=[3], logs=[[1, 1], [1], [1, 1]]), seed=1)
+        cluster.crash(1)
+        assert "node 3 has the newest log, but is a witness" in reason(cluster)

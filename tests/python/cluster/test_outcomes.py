@@ -78,3 +78,27 @@ def test_asking_for_the_node_of_no_leader_shows_the_reason() -> None:
         _ = nobody.node  # type: ignore[attr-defined]
     assert nobody.reason in str(error.value)
     assert pickle.loads(pickle.dumps(nobody)) == nobody
+
+
+def test_an_event_has_the_protocols_word_for_its_epoch() -> None:
+    event = led().step()
+    assert event.term == pickle.loads(pickle.dumps(event)).term == event.epoch == 1
+    with pytest.raises(AttributeError, match=r"\.term"):
+        _ = event.ballot
+
+
+def test_a_failover_and_a_trial_have_the_same_names_and_values() -> None:
+    network = el.Network(one_way_delay_ms=5)
+    cluster = el.Cluster(el.Bully(3), network=network, initial_leader=3, seed=1)
+    with pytest.raises(IndexError, match="0 so far"):
+        cluster.failovers[0]
+    cluster.run(100.5)
+    cluster.crash(3)
+    cluster.run_until_new_leader(agreed=True)
+    crash = el.experiments.schedule([(100.5, el.actions.crash(3))], measure_from=0, leader=3)
+    trials = el.sweep(el.Bully(3), experiment=crash, network=network, trials=1, threads=1)
+    for name in ("detection_ms", "elected_ms", "followed_ms", "agreed_ms"):
+        assert getattr(cluster.failovers[0], name) == trials.column(name)[0]
+    only_in_trials = {"from_ms", "measured", "censored", "violated"}
+    known = {*cluster.metrics, *vars(cluster.failovers[0]), "event_count"}
+    assert set(trials.measures) - known == only_in_trials

@@ -1147,3 +1147,13 @@ def test_an_unsupported_message_value_is_refused_when_it_is_sent(value: Any) -> 
         el.Cluster(protocol, seed=1).run()
     frames = [entry.name for entry in refused.traceback]
     assert "on_start" in frames, "the error points to the line that sends"
+
+
+def test_the_repr_of_a_protocol_shows_the_options_that_differ_from_their_defaults() -> None:
+    class Voter(el.UserProtocol):
+        def __init__(self, nodes: int, wait_ms: float, *, persists: bool = True) -> None:
+            super().__init__(nodes)
+            self.wait_ms, self.persists = wait_ms, persists
+
+    assert repr(Voter(3, 50)) == "Voter(nodes=3, wait_ms=50)"
+    assert repr(Voter(3, 50, persists=False)) == "Voter(nodes=3, wait_ms=50, persists=False)"
