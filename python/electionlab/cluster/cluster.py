@@ -382,7 +382,7 @@ class Cluster(Interventions, _core.Cluster):
                 )
             return self._as_leader(self.leader)
         ran_out = self.event_count - before >= max_events
-        within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
+        within = f"{max_events} events" if ran_out else f"{within_ms:.12g} ms"
         state, reason = self._diagnosis()
         if self.leader is not None:
             reason = f"no agreement on node {self.leader} within {within}: {reason}"
@@ -419,7 +419,7 @@ class Cluster(Interventions, _core.Cluster):
             >>> import electionlab as el
             >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
             >>> old = cluster.run_until_leader(agreed=True)
-            >>> _ = cluster.isolate(old.node)
+            >>> _ = cluster.isolate(old)
             >>> cluster.run_until_new_leader()
             Leader(node=3, epoch=2, at_ms=402...)
         """
@@ -432,19 +432,19 @@ class Cluster(Interventions, _core.Cluster):
             self._last_action = None
             return self._as_leader(self.labels[self._new_leader_id(wanted) - 1])
         ran_out = self.event_count - before >= max_events
-        within = f"{max_events} events" if ran_out else f"{within_ms:g} ms"
+        within = f"{max_events} events" if ran_out else f"{within_ms:.12g} ms"
         if not (elected := self._new_leader_id((after, False, wanted[2]))):
             return NoLeader(f"no new leader within {within}: {self.explain()}", self.now)
         leader = self.labels[elected - 1]
-        others = [
-            str(node.node)
-            for node in self.nodes.values()
-            if node.kind == "member"
-            and node.role not in ("down", "paused")
-            and node.leader != leader
-        ]
-        why = f"it is not followed by node {', '.join(others)}" if others else self._explain()[1]
+        others = [f"node {node}" for node in self._not_following(leader)]
+        why = f"it is not followed by {', '.join(others)}" if others else self._explain()[1]
         return NoLeader(f"no agreement on node {leader} within {within}: {why}", self.now)
+
+    def _not_following(self, leader: Label) -> list[Label]:
+        """Returns the live nodes, services apart, that do not follow ``leader``."""
+        views = ((node, *self.view(node)) for node in self.labels[: self.members])
+        absent = ("down", "paused")
+        return [node for node, role, its, _ in views if role not in absent and its != leader]
 
     def _as_leader(self, node: Any) -> Leader:
         return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
@@ -481,8 +481,7 @@ class Cluster(Interventions, _core.Cluster):
             leader = self._as_leader(self.leader)
             epoch = f" ({leader.epoch_word} {leader.epoch})" if leader.epoch else ""
             # A machine that is not in the leader's configuration need not follow it.
-            live = (n for n in self.nodes.values() if n.role not in ("down", "paused", "service"))
-            who = "node" if all(node.leader == leader for node in live) else "member"
+            who = "member" if self._not_following(leader.node) else "node"
             rest = f"and every live {who} follows it" if state == "agreed" else f"but {text}"
             text = f"node {leader.node} is the leader{epoch}, {rest}"
         elif state != "impossible":

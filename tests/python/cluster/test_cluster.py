@@ -489,7 +489,9 @@ def test_engine_internals_are_not_exposed() -> None:
     assert {"run", "crash", "command", "fork", "trace", "metrics", "violations"} <= set(names)
     assert not {"run_engine", "trace_copy", "node_fields", "leader_id", "now_ns"} & set(names)
     page = pydoc.render_doc(el.Cluster)
-    assert not [word for word in ("run_engine", "trace_copy", "forked", "Overloaded") if word in page]
+    assert not [
+        word for word in ("run_engine", "trace_copy", "forked", "Overloaded") if word in page
+    ]
 
 
 class Counting(el.Cluster):

@@ -92,6 +92,20 @@ def test_the_first_leader_is_new_unless_the_start_is_warm() -> None:
     assert warm.run_until_new_leader().node != 1
 
 
+@pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, 3], [0, -1, -2]])
+def test_new_leaders_have_labels(labels: list[Any]) -> None:
+    cluster = el.Cluster(el.Bully(labels), seed=1)
+    seen: list[Leader] = []
+    cluster.on_leader_change(seen.append)
+    old = cluster.run_until_new_leader(agreed=True)
+    assert cluster.explain().startswith(f"node {old.node} is the leader, and every live node ")
+    cluster.isolate(old)
+    new = cluster.run_until_new_leader(agreed=True)
+    assert [old, new] == seen == sorted(labels)[:0:-1]
+    assert list(cluster.nodes) == sorted(labels)
+    assert cluster.nodes[new].leader == new
+
+
 def test_a_wait_in_vain_says_why() -> None:
     cluster = led()
     assert cluster.explain() in cluster.run_until_new_leader(500).reason
@@ -119,7 +133,7 @@ def test_run_until_leader_warns_if_it_returns_a_cut_off_leader_at_once() -> None
 def test_a_callback_hears_of_every_leader_and_may_crash_it() -> None:
     cluster = el.Cluster(el.Raft(5), seed=7)
     seen: list[Leader] = []
-    cluster.on_leader_change(lambda leader: cluster.crash(leader.node, restart_after_ms=50))
+    cluster.on_leader_change(lambda leader: cluster.crash(leader, restart_after_ms=50))
     remove = cluster.on_leader_change(seen.append)
     cluster.run_for(2000)
     assert len(seen) == cluster.metrics["leaderships"] > 4
