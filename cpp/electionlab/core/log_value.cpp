@@ -38,7 +38,9 @@ EL_SMALL LogValue LogValue::parse(const Value& value, const std::string& name) {
     if (std::ranges::any_of(*text, [](unsigned char c) { return c < 0x20 || c == 0x7f; })) {
         invalid(name, value.to_json(), "must be one line of text without control characters");
     }
-    const std::int64_t word = INT64_MIN + static_cast<std::int64_t>(hash_of(*text) >> 2);
+    // The bit that is set keeps the word above those of the nodes.
+    const std::uint64_t hash = hash_of(*text) >> 2 | std::uint64_t{1} << 32;
+    const std::int64_t word = INT64_MIN + static_cast<std::int64_t>(hash);
     TextTable& table = text_table();
     const std::lock_guard lock(table.mutex);
     const std::string& known = table.by_word.try_emplace(word, *text).first->second;
@@ -49,6 +51,9 @@ EL_SMALL LogValue LogValue::parse(const Value& value, const std::string& name) {
 }
 
 EL_SMALL Value LogValue::to_value() const {
+    if (word_ <= of_node(~NodeId{0}).word_) {
+        return static_cast<NodeId>(word_);
+    }
     if (word_ < lowest_number) {
         TextTable& table = text_table();
         const std::lock_guard lock(table.mutex);
@@ -59,6 +64,8 @@ EL_SMALL Value LogValue::to_value() const {
     return word_;
 }
 
-EL_SMALL std::string LogValue::label() const { return show(to_value()); }
+EL_SMALL std::string LogValue::label(const NodeLabels& labels) const {
+    return show(labels.labelled(to_value()));
+}
 
 }  // namespace electionlab

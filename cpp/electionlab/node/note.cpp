@@ -37,7 +37,7 @@ std::string Note::sentence(const NodeLabels& labels) const {
             out += *at;
         } else {
             const char* const type = detail::end_of_name(at);
-            out += detail::is_log_value(type) ? LogValue(*value).label()
+            out += detail::is_log_value(type) ? LogValue(*value).label(labels)
                    : *type == ':'             ? labels.text(static_cast<NodeId>(*value))
                                               : std::to_string(*value);
             ++value;

@@ -34,7 +34,7 @@ inline constexpr LeaseId no_lease = 0;
 
 struct KeyValue {
     std::string key;
-    std::int64_t value = 0;
+    NodeId value = no_node;  ///< in an election, a key's value is the candidate
     Revision create_revision = 0;
     Revision mod_revision = 0;
     /// The key's version, which is 1 at creation and increases with every put.
@@ -110,7 +110,7 @@ struct Txn {
     std::string key;
     Revision create_revision = 0;
     Then then = Then::put;
-    std::int64_t value = 0;
+    NodeId value = no_node;  ///< in an election, a key's value is the candidate
     LeaseId lease = no_lease;
     EL_FIELDS(Txn, request, key, create_revision, then, value, lease)
 };

@@ -163,11 +163,11 @@ void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     const Proposal proposal{s.memory.ballot,
                             bound ? s.memory.reported.value : ctx.options.value_of(ctx.self)};
     effects.note(bound ? Note("[proposes_accepted_value] has a quorum of promises and must propose "
-                              "{value}, which was accepted before",
-                              proposal.value)
+                              "{value:log_value}, which was accepted before",
+                              proposal.value.word())
                        : Note("[proposes_own_value] has a quorum of promises and proposes its own "
-                              "value {value}",
-                              proposal.value));
+                              "value {value:log_value}",
+                              proposal.value.word()));
     effects.broadcast(Accept{proposal});
     accept(s, ctx, proposal, effects);
 }
@@ -249,8 +249,8 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
         s.disk.history.push_back(proposal);
         // The acceptance must be on the disk before any learner hears of it.
         effects.persist();
-        effects.note("[accepts_proposal] accepts {value} under ballot {ballot}", proposal.value,
-                     proposal.ballot.round);
+        effects.note("[accepts_proposal] accepts {value:log_value} under ballot {ballot}",
+                     proposal.value.word(), proposal.ballot.round);
     }
     if (ctx.options.learning == Learning::broadcast) {
         effects.broadcast(Accepted{proposal});
@@ -286,8 +286,10 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
     if (!ctx.options.accept_quorum.is_met(m.acceptors, ctx.members)) {
         return;
     }
-    effects.note("[learns_value_chosen] learns that {value} is chosen because a quorum accepted it",
-                 proposal.value);
+    effects.note(
+        "[learns_value_chosen] learns that {value:log_value} is chosen because a quorum accepted "
+        "it",
+        proposal.value.word());
     learn(s, proposal, effects);
     if (ctx.options.learning == Learning::announced) {
         effects.broadcast(Chosen{proposal});
@@ -296,7 +298,8 @@ void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
 
 void Paxos::on(State& s, const Context&, NodeId, const Chosen& m, Effects& effects) {
     if (!s.disk.chosen.made()) {
-        effects.note("[hears_value_chosen] is told that {value} is chosen", m.proposal.value);
+        effects.note("[hears_value_chosen] is told that {value:log_value} is chosen",
+                     m.proposal.value.word());
         learn(s, m.proposal, effects);
     }
 }
@@ -321,7 +324,7 @@ View Paxos::view(const State& s, const Context& ctx) {
     if (disk.chosen.made()) {
         const Epoch epoch = std::max(disk.promised, disk.chosen.ballot).epoch();
         const auto leader =
-            ctx.options.values.empty() ? static_cast<NodeId>(disk.chosen.value) : no_node;
+            ctx.options.values.empty() ? static_cast<NodeId>(disk.chosen.value.word()) : no_node;
         return {leader == ctx.self ? Role::leader : Role::follower, leader, epoch};
     }
     const bool proposes = s.memory.phase == Phase::preparing || s.memory.phase == Phase::accepting;
@@ -403,7 +406,7 @@ bool one_value_chosen(const PaxosNodes& nodes) {
         return true;
     }
     bool any = false, one = true;
-    std::int64_t value = 0;
+    LogValue value;
     const auto chosen = [&](const Paxos::Proposal& proposal) {
         one = one && (!any || value == proposal.value);
         any = true;

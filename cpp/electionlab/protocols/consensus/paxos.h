@@ -91,8 +91,8 @@ struct PaxosOptions {
     void validate(NodeId nodes) const;
 
     /// Returns the value that `node` proposes.
-    [[nodiscard]] std::int64_t value_of(NodeId node) const {
-        return values.empty() ? node : values[node - 1];
+    [[nodiscard]] LogValue value_of(NodeId node) const {
+        return values.empty() ? LogValue::of_node(node) : values[node - 1];
     }
 };
 
@@ -103,7 +103,7 @@ struct Paxos {
     /// A value together with the ballot in which it was proposed.
     struct Proposal {
         Ballot ballot;
-        std::int64_t value = 0;
+        LogValue value{};
         EL_FIELDS(Proposal, ballot, value)
 
         [[nodiscard]] bool made() const { return ballot.used(); }

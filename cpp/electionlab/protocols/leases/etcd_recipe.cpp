@@ -398,8 +398,8 @@ void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effe
             effects.send(service(ctx), kv::LeaseGrant{m.campaign, ctx.options.session_ttl});
             return;
         case Step::putting:
-            effects.send(service(ctx), kv::Txn{m.campaign, key_of(m.lease), 0, kv::Then::put,
-                                               std::int64_t{ctx.self}, m.lease});
+            effects.send(service(ctx),
+                         kv::Txn{m.campaign, key_of(m.lease), 0, kv::Then::put, ctx.self, m.lease});
             return;
         case Step::looking:
             effects.send(service(ctx), kv::Range{m.campaign, std::string(prefix),
@@ -411,12 +411,12 @@ void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effe
             return;
         case Step::proclaiming:
             effects.send(service(ctx), kv::Txn{m.campaign, key_of(m.lease), m.revision,
-                                               kv::Then::put, std::int64_t{ctx.self}, m.lease});
+                                               kv::Then::put, ctx.self, m.lease});
             return;
         case Step::resigning:
         case Step::returning:
             effects.send(service(ctx), kv::Txn{m.campaign, key_of(m.lease), m.revision,
-                                               kv::Then::erase, 0, kv::no_lease});
+                                               kv::Then::erase, no_node, kv::no_lease});
             return;
         case Step::out:
         case Step::leading:
@@ -462,7 +462,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& 
             member.observed = std::string(prefix);
             member.observed_from = m.revision;
         } else {
-            member.leader = static_cast<NodeId>(m.kvs[0].value);
+            member.leader = m.kvs[0].value;
             member.leader_revision = m.kvs[0].create_revision;
             member.observed = m.kvs[0].key;
             member.observed_from = m.revision + 1;

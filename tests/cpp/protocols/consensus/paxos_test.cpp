@@ -122,7 +122,7 @@ TEST_CASE("paxos: a proposer needs a quorum of promises in its ballot, a duplica
     CHECK(node.state.memory.phase == Phase::preparing);
     node.receive(4, Paxos::Promise{{2, 1}, {}});
     CHECK(only(node, no_node, Paxos::Accept{{{2, 1}, 1}}));  // a node proposes its own id
-    CHECK(node.state.disk.accepted == Proposal{{2, 1}, 1});
+    CHECK(node.state.disk.accepted == Proposal{{2, 1}, LogValue::of_node(1)});
     CHECK(node.effects.persists());
     node.receive(5, Paxos::Promise{{2, 1}, {}});
     CHECK(node.effects.sends().empty());
