@@ -11,7 +11,7 @@ import dataclasses
 import math
 from collections.abc import Iterable, Mapping
 from keyword import iskeyword
-from typing import Any
+from typing import Any, Literal
 
 from electionlab import _core
 from electionlab._core import PendingEvent
@@ -55,7 +55,8 @@ __all__ = [
 #: The ways to name a node in an action: by its label, by a `Leader` or `Node`, by the name of a
 #: service (such as "lease manager"), or by one of the words "leader", "follower", "random" and
 #: "trigger". In an action that was scheduled with `when`, "trigger" means the node that met the
-#: condition.
+#: condition. "follower" prefers a voter, and neither "follower" nor "random" picks a live node
+#: outside the current membership.
 NodeLike = Label | NamesNode
 #: One node, or a collection of nodes.
 NodesLike = NodeLike | Iterable[NodeLike]
@@ -613,7 +614,7 @@ def at_random(
     repair_after_ms: DelayLike | bool = True,
     from_ms: float | None = None,
     until_ms: float | None = None,
-    keep_up: int | None = None,
+    keep_up: int | Literal["quorum"] | None = None,
     seed: int | None = None,
 ) -> Action:
     """Repeats an action at random times. The same seed gives the same times.
@@ -629,7 +630,9 @@ def at_random(
             never undone.
         from_ms: The earliest time for the action.
         until_ms: The latest time for the action.
-        keep_up: Skip a crash or pause when only this many members are up.
+        keep_up: Skip a crash or pause when only this many members are up. With ``"quorum"``, skip
+            it if the remaining live nodes would not be a quorum. If the protocol has no quorums, a
+            majority of the members stays up.
         seed: A seed for this action's random choices. It affects no other random choice in the run.
     """
 

@@ -14,6 +14,7 @@ docs/guides/sweeps.md says what each one measures.
 
 from __future__ import annotations
 
+import bisect
 import dataclasses
 import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -21,10 +22,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, checked_label
 from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
 from electionlab.actions import Action, crash, heal, restart
 from electionlab.actions import partition as partition_action
 from electionlab.actions import pause as pause_action
+from electionlab.cluster.cluster import Cluster
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -35,6 +38,10 @@ if TYPE_CHECKING:
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
 TimedAction = tuple[Any, Action]
+
+#: The value of ``leader`` that means the first node that may lead. If a node has this label, it
+#: means that node.
+FIRST = "first"
 
 
 def _fraction(name: str, value: Any) -> float | tuple[float, float]:
@@ -63,6 +70,19 @@ def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[fl
     if isinstance(by_ms, tuple):
         return at_ms + by_ms[0], at_ms + by_ms[1]
     return at_ms + by_ms
+
+
+def _first_that_may_lead(protocol: Any) -> Label:
+    """Returns the first node that ``protocol`` accepts as its initial leader."""
+    refusals = []
+    for node in protocol.labels:
+        try:
+            Cluster(protocol, initial_leader=node, seed=0, record=False)
+        except ValueError as error:
+            refusals.append(error)
+        else:
+            return cast("Label", node)
+    raise refusals[0]
 
 
 def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
@@ -114,6 +134,8 @@ class Experiment:
             raise no_such("until", self.until, UNTIL)
         if milliseconds("horizon_ms", self.horizon_ms) == 0:
             raise ValueError(f"horizon_ms={self.horizon_ms!r}: must be above 0")
+        if (leader := getattr(self, "leader", None)) is not None:
+            object.__setattr__(self, "leader", checked_label("leader", leader))
         self._check()
 
     def _check(self) -> None:
@@ -135,10 +157,18 @@ class Experiment:
                 raise ValueError(f"{name}: {meant(name, self.parameters, f'{self.kind} takes')}")
         return dataclasses.replace(self, **changes)
 
-    def initial_leader(self, protocol: Any) -> int | None:
+    def initial_leader(self, protocol: Any) -> Label | None:
         """Returns the node that leads when each simulation starts, or None if no node does."""
-        leader = getattr(self, "leader", 0)
-        return whole_number("leader", leader, 1, protocol.nodes) if leader else None
+        leader = getattr(self, "leader", None)
+        if leader is None:
+            return None
+        if leader == FIRST and FIRST not in protocol.labels:
+            return _first_that_may_lead(protocol)
+        if isinstance(protocol.nodes_as_given, int):
+            return whole_number("leader", leader, 1, protocol.nodes)
+        if leader not in protocol.labels:
+            raise ValueError(f"leader={leader!r}: must be one of the nodes {list(protocol.labels)}")
+        return cast("Label", leader)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns the experiment's faults and other actions as (time, action) pairs.
@@ -204,15 +234,16 @@ class WithLeader(Experiment):
             nodes' timers were all set at the same instant, so more nodes run for election at once.
         heartbeat_interval_ms: The time between heartbeats. The default is the protocol's option of
             that name.
-        leader: The initial leader, which all nodes have just heard from. With 0, the cluster elects
-            its own leader during ``warm_up_ms``.
+        leader: The initial leader, which all nodes have just heard from. The default, "first", is
+            the first node that may lead, so never a non-voter or a witness. With None, the cluster
+            elects its own leader during ``warm_up_ms``.
         warm_up_ms: How long the cluster runs before the first of those heartbeat intervals.
     """
 
     at: float | tuple[float, float] = (0.0, 1.0)
     after_heartbeats: int = 1
     heartbeat_interval_ms: float | None = None
-    leader: int = 1
+    leader: Label | None = FIRST
     warm_up_ms: float = 0.0
 
     def _check(self) -> None:
@@ -221,11 +252,10 @@ class WithLeader(Experiment):
         milliseconds("warm_up_ms", self.warm_up_ms)
         if self.heartbeat_interval_ms is not None:
             milliseconds("heartbeat_interval_ms", self.heartbeat_interval_ms)
-        whole_number("leader", self.leader, 0)
-        if self.leader == 0 and self.warm_up_ms == 0:
+        if self.leader is None and self.warm_up_ms == 0:
             raise ValueError(
-                f"warm_up_ms={self.warm_up_ms!r}: must be above 0 with leader=0, so that somebody "
-                "can be elected"
+                f"warm_up_ms={self.warm_up_ms!r}: must be above 0 with leader=None, so that "
+                "somebody can be elected"
             )
 
     def moment_ms(self, protocol: Any) -> float | tuple[float, float]:
@@ -296,6 +326,9 @@ class Pause(WithLeader):
 class Partition(WithLeader):
     """Partitions the network with the leader on the minority side, and later heals it.
 
+    By default the leader's side is not a quorum, and the other side is one if possible. Non-voters
+    and services are on the other side. A resource keeps its links to both sides.
+
     The old leader may keep acting as leader, and ``elected_ms`` starts counting only when no leader
     is left. The measures ``no_majority_leader_ms`` and ``split_brain_ms`` are therefore more useful
     here.
@@ -305,8 +338,8 @@ class Partition(WithLeader):
             not allowed, because the healing time is drawn independently, which would change the
             partition's length.
         lasting_ms: How long the partition lasts. A range is sampled uniformly.
-        leader_side: The number of nodes on the leader's side, including the leader. The default is
-            the largest minority.
+        leader_side: The number of members on the leader's side. The side consists of the leader and
+            the voters that come after it. The default is the largest minority.
     """
 
     kind: ClassVar[str] = "partition"
@@ -321,23 +354,47 @@ class Partition(WithLeader):
         if isinstance(at, tuple):
             raise ValueError(f"at={at!r}: must be a number from 0 to 1 here, not a range")
         object.__setattr__(self, "lasting_ms", _span("lasting_ms", self.lasting_ms))
-        if self.leader == 0:
-            raise ValueError("leader=0: must be a node here, which the partition cuts off")
+        if self.leader is None:
+            raise ValueError("leader=None: must be a node here, which the partition cuts off")
         if self.leader_side is not None:
             whole_number("leader_side", self.leader_side, 1)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns two timed actions. The first creates the partition and the second heals it."""
-        n = protocol.nodes
-        leader = self.initial_leader(protocol) or 1
-        if n < 2:
-            raise ValueError(f"nodes={n}: must be at least 2 for a partition")
-        size = max(1, (n - 1) // 2) if self.leader_side is None else self.leader_side
-        size = whole_number("leader_side", size, 1, n - 1)
-        side = sorted((leader - 1 + k) % n + 1 for k in range(size))
-        others = [node for node in range(1, n + 1) if node not in side]
+        if protocol.nodes < 2:
+            raise ValueError(f"nodes={protocol.nodes}: must be at least 2 for a partition")
+        side, others = self._sides(protocol)
         at = cast("float", self.moment_ms(protocol))
         return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
+
+    def _sides(self, protocol: Any) -> tuple[list[Label], list[Label]]:
+        """Returns the nodes on the leader's side, and those on the other side."""
+        cluster = Cluster(protocol, seed=0, record=False)
+        leader, members = self.initial_leader(protocol), list(protocol.labels)
+        place = members.index(leader)
+        order = members[place:] + members[:place]
+        order.sort(key=lambda node: node != leader and not cluster.is_voter(node))
+        actors = cluster.labels[len(members) :]
+        services = [node for node in actors if cluster.actor_kind(node) != "resource"]
+
+        def is_too_large(size: int) -> bool:
+            rest = order[size:] + services
+            return cluster.forms_quorum(order[:size]) or not cluster.forms_quorum(rest)
+
+        if self.leader_side is not None:
+            size = whole_number("leader_side", self.leader_side, 1, len(members) - 1)
+        elif cluster.quorum_kind == "service":
+            # No set of members is a quorum without the services, so any size would do.
+            size = max(1, (len(members) - 1) // 2)
+        elif cluster.forms_quorum([leader]):
+            raise ValueError(
+                f"leader={leader!r}: is a quorum by itself, so no partition puts it in a minority; "
+                "choose another leader, or give leader_side"
+            )
+        else:
+            sizes = range(2, sum(map(cluster.is_voter, members)))
+            size = 1 + bisect.bisect_left(sizes, True, key=is_too_large)
+        return sorted(order[:size]), sorted(order[size:]) + services
 
     def measured(self) -> tuple[int, bool]:
         """Starts measuring when the links are cut, whether or not a node still acts as leader."""
@@ -356,7 +413,7 @@ class RollingRestart(Experiment):
         start_ms: The time of the first shutdown.
         down_ms: How long each node is down.
         every_ms: The time between shutdowns. Must be above ``down_ms``.
-        leader: The initial leader, or 0 for none.
+        leader: The initial leader, or None for none. The default is the first node that may lead.
         leader_goes: Whether the initial leader restarts "first" or "last". The others go in
             ascending order.
     """
@@ -366,7 +423,7 @@ class RollingRestart(Experiment):
     start_ms: float | tuple[float, float] = 1_000.0
     down_ms: float = 500.0
     every_ms: float = 2_000.0
-    leader: int = 1
+    leader: Label | None = FIRST
     leader_goes: str = "last"
 
     def _check(self) -> None:
@@ -376,14 +433,13 @@ class RollingRestart(Experiment):
         milliseconds("down_ms", self.down_ms)
         if milliseconds("every_ms", self.every_ms) <= self.down_ms:
             raise ValueError(f"every_ms={self.every_ms!r}: must be above down_ms={self.down_ms!r}")
-        whole_number("leader", self.leader, 0)
         if self.leader_goes not in ("first", "last"):
             raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns timed actions that crash and restart each node in turn."""
         leader = self.initial_leader(protocol)
-        order = [node for node in range(1, protocol.nodes + 1) if node != leader]
+        order = [node for node in protocol.labels if node != leader]
         if leader is not None:
             order.insert(0 if self.leader_goes == "first" else len(order), leader)
         found: list[TimedAction] = []
@@ -513,7 +569,7 @@ class Schedule(_FunctionExperiment):
 
     actions: Any = ()
     measure_from: int | None = None
-    leader: int = 0
+    leader: Label | None = None
     lost_leader_only: bool = False
 
     @property
@@ -522,7 +578,6 @@ class Schedule(_FunctionExperiment):
 
     def _check(self) -> None:
         check_parameters(self.kind, self._function, self.given)
-        whole_number("leader", self.leader, 0)
         truth("lost_leader_only", self.lost_leader_only)
         if self.measure_from is not None:
             whole_number("measure_from", self.measure_from, 0)
@@ -570,14 +625,13 @@ class Custom(_FunctionExperiment):
     measures: ClassVar[tuple[str, ...] | None] = None
 
     function: Callable[..., Any]
-    leader: int = 0
+    leader: Label | None = None
 
     @property
     def _function(self) -> Callable[..., Any] | None:
         return self.function
 
     def _check(self) -> None:
-        whole_number("leader", self.leader, 0)
         if not callable(self.function):
             raise ValueError(f"function={self.function!r}: must be a function of a cluster")
         check_parameters(self.kind, self.function, self.given, taken=1)
@@ -610,7 +664,7 @@ def schedule(
     actions: Iterable[Any] | Callable[..., Iterable[Any]],
     *,
     measure_from: int | None = None,
-    leader: int = 0,
+    leader: Label | None = None,
     lost_leader_only: bool = False,
     until: str = "agreed",
     horizon_ms: float = 60_000.0,
@@ -623,7 +677,7 @@ def schedule(
             ((900, 1100), el.actions.heal())]``. Each range is sampled uniformly and independently.
             You can also pass a function that returns such a list, and sweep its parameters.
         measure_from: The index of the action to measure from. The default is the trial's start.
-        leader: The initial leader, or 0 for none.
+        leader: The initial leader, "first" for the first node that may lead, or None for none.
         lost_leader_only: Measure a trial only if the action at ``measure_from`` leaves the cluster
             without a leader.
         until: What ends a trial; see `Experiment`.
@@ -648,7 +702,10 @@ def schedule(
 
 @explained
 def custom(
-    function: Callable[..., Mapping[str, float]], *, leader: int = 0, **parameters: Any
+    function: Callable[..., Mapping[str, float]],
+    *,
+    leader: Label | None = None,
+    **parameters: Any,
 ) -> Custom:
     """Creates an experiment in which your Python function runs each simulation of a sweep.
 
@@ -659,7 +716,7 @@ def custom(
             of numbers with the same keys every time, using None or NaN for something that did not
             happen. It must not draw its own random numbers, so that the seed and the trial number
             determine the result.
-        leader: The initial leader, or 0 for none.
+        leader: The initial leader, "first" for the first node that may lead, or None for none.
         parameters: Keyword arguments for the function. They can be swept.
 
     Raises:

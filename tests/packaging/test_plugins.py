@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import re
 import subprocess
 import sys
+import textwrap
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 from pathlib import Path
@@ -172,6 +174,98 @@ def test_a_file_that_is_not_a_plugin_is_refused(tmp_path: Path) -> None:
         el.protocols.load_protocol(tmp_path / "text.so")
     with pytest.raises(ValueError, match=r"none\.so'.*must be a readable library"):
         el.protocols.load_protocol(tmp_path / "none.so")
+
+
+def survives(code: str, folder: Path) -> str:
+    """Runs the code in another process, because a crash would end this one. Returns its output."""
+    script = "import os, pathlib, shutil\nimport electionlab as el\n" + textwrap.dedent(code)
+    done = subprocess.run(
+        [sys.executable, "-c", script], cwd=folder, capture_output=True, text=True, check=False
+    )
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout
+
+
+def test_a_loaded_library_can_be_overwritten_emptied_or_deleted(
+    library: Path, tmp_path: Path
+) -> None:
+    code = f"""
+        mine = pathlib.Path("mine.so")
+        for extra in (b"", b"", b"another build"):
+            shutil.copy({str(library)!r}, mine)
+            with mine.open("ab") as file:
+                file.write(extra)
+            cluster = el.Cluster(el.protocols.load_protocol(mine)(3), seed=1)
+            cluster.run_for(500)
+            mine.write_bytes(b"")
+            cluster.run_for(500)
+        mine.unlink()
+        cluster.run_for(500)
+        print(cluster.leader, os.listdir())
+    """
+    assert survives(code, tmp_path) == "1 []\n"
+
+
+def test_a_library_that_is_cut_short_anywhere_is_refused(library: Path, tmp_path: Path) -> None:
+    code = f"""
+        shutil.copy({str(library)!r}, "cut.so")
+        size = os.path.getsize("cut.so")
+        # Try every length within the headers at both ends, and several lengths within each page.
+        lengths = {{*range(1024), *range(0, size, 509), *range(size - 128, size)}}
+        reasons = set()
+        for length in sorted(lengths, reverse=True):
+            os.truncate("cut.so", length)
+            try:
+                el.protocols.load_protocol("cut.so")
+            except ValueError as error:
+                reasons.add((length >= 4, "cut short" in str(error)))
+            else:
+                print("loaded", length)
+        print(sorted(reasons))
+    """
+    assert survives(code, tmp_path) == "[(False, False), (True, True)]\n"
+
+
+def test_folders_pipes_and_garbage_are_refused_with_their_path(
+    library: Path, tmp_path: Path
+) -> None:
+    content = library.read_bytes()
+    mark = content.index(b"A protocol compiled for ") + 24
+    files = {
+        "empty": b"",
+        "zeros": bytes(len(content)),
+        "no header": bytes(64) + content[64:],
+        "wild header": content[:4] + b"\xff" * 60 + content[64:],
+        "wild segments": content[:64] + b"\xff" * 448 + content[512:],
+        "wild version": content[:mark] + b"\xff" * 8 + content[mark + 8 :],
+    }
+    for name, data in files.items():
+        (tmp_path / name).write_bytes(data)
+    (tmp_path / "folder").mkdir()
+    os.mkfifo(tmp_path / "pipe")
+    code = """
+        for name in os.listdir():
+            try:
+                el.protocols.load_protocol(name)
+            except ValueError as error:
+                print(str(error).startswith(f"path={os.path.realpath(name)!r}: "))
+        print(len(os.listdir()))
+    """
+    assert survives(code, tmp_path).split() == ["True"] * 8 + ["8"]
+
+
+def test_a_plugin_can_define_its_own_quorums(tmp_path: Path) -> None:
+    assert EXAMPLE is not None
+    rule = "static bool has_quorum(const Options&, const NodeGroup& n) { return n.contains(2); }"
+    source = EXAMPLE[1].replace("static About about()", rule + "\nstatic About about()")
+    (tmp_path / "lowest.cpp").write_text(source, encoding="utf-8")
+    assert electionlab("build", tmp_path / "lowest.cpp").returncode == 0
+    cluster = settled(el.protocols.load_protocol(tmp_path / "lowest.so")(5))
+    assert (cluster.has_quorum([2]), cluster.has_quorum([1, 3, 4, 5])) == (True, False)
+    before = cluster.metrics["no_connected_leader_ms"]
+    cluster.crash(2)
+    cluster.run_for(100)
+    assert cluster.metrics["no_connected_leader_ms"] - before == pytest.approx(100)
 
 
 def test_build_reports_compiler_errors_and_bad_arguments(tmp_path: Path) -> None:

@@ -114,11 +114,12 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     """Checks this goal: a node in the minority runs for election and loses.
 
-    The majority side must have a leader meanwhile.
+    A side is a minority if it is not a quorum. The other side must have a leader meanwhile.
     """
     from electionlab.traces import timeline
 
     views, members = _views(cluster), cluster.protocol.nodes
+    services = range(members + 1, cluster.actors + 1)
     said = "there is no partition"
     for span, inside in _during(views, timeline.cut_spans(cluster.trace)):
         groups = timeline.groups_of(span.links, members)
@@ -127,7 +128,8 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
         said = "no node in the minority runs for election"
         began = [v for v in inside if v.role == "leader" and v.start_ms >= span.start_ms]
         for group in groups:
-            if 2 * len(group) > members:
+            reached = [node for node in services if (group[0], node) not in span.links]
+            if cluster.forms_quorum([cluster.labels[node - 1] for node in (*group, *reached)]):
                 continue
             candidates = [v for v in inside if v.node in group and v.role == "candidate"]
             if not candidates:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 from electionlab import _core, actions
 from electionlab._core import Event, PendingEvent
 from electionlab._util.call_errors import explained
-from electionlab._util.labels import Label, ranked
+from electionlab._util.labels import Label, label_of, ranked
 from electionlab._util.validation import (
     end_of_span,
     milliseconds,
@@ -497,6 +497,37 @@ class Cluster(Interventions, _core.Cluster):
     def labels(self) -> Sequence[Label]:
         """The labels of the members in sorted order, followed by those of the services."""
         return ranked(self.protocol.nodes_as_given, self._services())
+
+    def has_quorum(self, nodes: Iterable[NodeLike]) -> bool:
+        """Whether these nodes are enough to elect a leader, by the protocol's own rule.
+
+        The answer ignores crashes, pauses and cut links, so pass only the live nodes to ask about
+        them. Non-voters and learners do not count. If the membership can change, the answer is for
+        the one that the most recent leader uses, and a joint configuration needs both majorities.
+        Paxos needs a quorum of each phase. If a service chooses the leader, one member and the
+        service are a quorum.
+
+        Args:
+            nodes: Members and services, each given by its label, as a `Leader` or `Node`, or as
+                ``"leader"``. A node that is listed twice counts once.
+
+        Raises:
+            ValueError: A node does not exist, or the protocol has no quorums (see `quorum_kind`).
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=5, non_voters=[4, 5]), seed=1)
+            >>> cluster.has_quorum([1, 2]), cluster.has_quorum([3, 4, 5])
+            (True, False)
+        """
+        if isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable):
+            raise ValueError(f"nodes={nodes!r}: must be a list or set of nodes, such as [1, 2]")
+        if self.quorum_kind == "none":
+            raise ValueError(
+                f"protocol={self.protocol!r}: has no quorums, because a node can lead without the "
+                "votes of others"
+            )
+        return self.forms_quorum([label_of(node) for node in nodes])
 
     # --- actions ----------------------------------------------------------------------------------
 

@@ -127,7 +127,7 @@ def _message(logs: Sequence[Log]) -> str:
     return f"{state or f'{behind} logs are behind'}; {committed} committed"
 
 
-def _configuration(disk: Any) -> dict[str, list[int]] | None:
+def configuration_of(disk: Any) -> dict[str, list[int]] | None:
     """Returns the latest membership configuration stored on a node's disk, or None.
 
     The search is recursive, because the protocol's state is nested inside ``disk`` if the cluster
@@ -137,7 +137,7 @@ def _configuration(disk: Any) -> dict[str, list[int]] | None:
         return None
     if disk.get("configurations"):
         return dict(disk["configurations"][-1]["members"])
-    return next(filter(None, map(_configuration, disk.values())), None)
+    return next(filter(None, map(configuration_of, disk.values())), None)
 
 
 def _memberships(nodes: Sequence[Node]) -> list[str]:
@@ -145,7 +145,7 @@ def _memberships(nodes: Sequence[Node]) -> list[str]:
 
     If every node is a voter, all labels are empty.
     """
-    views = [_configuration(node.disk) for node in nodes]
+    views = [configuration_of(node.disk) for node in nodes]
     if all(not v or (len(v["voters"]) == len(nodes) and not v["old_voters"]) for v in views):
         return [""] * len(nodes)
     notes = []

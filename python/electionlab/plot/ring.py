@@ -17,7 +17,7 @@ from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster, Node
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.plot import sizes, style
+from electionlab.plot import logs, sizes, style
 from electionlab.plot.lanes import Entry
 from electionlab.plot.sizes import Size
 from electionlab.plot.titles import who_leads
@@ -101,19 +101,27 @@ def _node_points(nodes: int) -> float:
     return float(np.clip(330 / max(nodes, 1), 5, 30))
 
 
+def _quorum(cluster: Cluster, nodes: Sequence[Node]) -> str:
+    """Returns a text such as ", quorum 2 of 3", or "" if no single number describes the quorums."""
+    if cluster.quorum_kind != "majority":
+        return ""
+    configurations = (logs.configuration_of(node.disk) for node in nodes)
+    if any(members and members["old_voters"] for members in configurations):
+        return ", joint quorum"
+    voters = sum(cluster.is_voter(node.node) for node in nodes)
+    return f", quorum {voters // 2 + 1} of {voters}"
+
+
 def _title(cluster: Cluster, nodes: Sequence[Node]) -> tuple[str, str]:
     protocol = cluster.protocol
     name = style.plain(protocol.name)
-    majority = (
-        protocol.majority if isinstance(protocol, UserProtocol) else protocol.about["majority"]
-    )
     leaders = [n.node for n in nodes if n.role == "leader"]
     state = ("split brain: " if len(leaders) > 1 else "") + who_leads(leaders)
     candidates = [n.node for n in nodes if n.role == "candidate"]
     if candidates and len(leaders) < 2:
         who = f"{len(candidates)} nodes are" if candidates[1:] else f"node {candidates[0]} is"
         state += f"; {who} running for election"
-    quorum = f", quorum {cluster.members // 2 + 1} of {cluster.members}" if majority else ""
+    quorum = _quorum(cluster, nodes)
     count = f"{cluster.members} node" + ("s" if cluster.members != 1 else "")
     caption = f"{name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms"
     return state.capitalize(), caption

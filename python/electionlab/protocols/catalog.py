@@ -290,7 +290,7 @@ def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
 
     The protocol is added to `PROTOCOLS`, and you can use it like a built-in protocol. After you
     rebuild the library, call this function again, because an existing class keeps running the old
-    code.
+    code. The process runs a private copy, so you can overwrite or delete the file at any time.
 
     Args:
         path: The library, such as ``"lowest.so"``. Its code runs with the full privileges of this
@@ -300,8 +300,8 @@ def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
         A class like `electionlab.Raft`, with the protocol's options as keyword arguments.
 
     Raises:
-        ValueError: The file holds no protocol, was compiled for another version of electionlab, or
-            has the name of one of the engine's protocols.
+        ValueError: The file is cut short, holds no protocol, was compiled for another version of
+            electionlab, or has the name of one of the engine's protocols.
     """
     library = os.path.realpath(path_of("path", path))
     build, about = _core.load_protocol(library)

@@ -411,6 +411,13 @@ class Setting:
         return self.definition["options"].get(name, defaults.get(name))
 
     @property
+    def has_equal_voters(self) -> bool:
+        """Whether every node votes and runs for election alike, and a majority is a quorum."""
+        unequal = any(map(self.option, ("non_voters", "witnesses", "priorities")))
+        everybody = len(self.option("voters") or ()) in (0, self.nodes)
+        return everybody and not unequal and self.option("quorum") in (None, "majority")
+
+    @property
     def delay_ms(self) -> float:
         """The network's one-way delay in ms, or NaN if delays vary or messages can be lost."""
         network: Mapping[str, Any] = self.definition["config"]["network"]
@@ -450,7 +457,7 @@ def _first_timeout(point: Setting) -> float:
     delay, which must be constant.
     """
     timeout, interval = point.option("election_timeout_ms"), point.option("heartbeat_interval_ms")
-    if timeout is None or point.nodes < 2:
+    if timeout is None or point.nodes < 2 or not point.has_equal_voters:
         return math.nan
     heard_after = point.delay_ms if point.lost_at_ms >= interval else 0.0
     return first_timeout_ms(point.nodes - 1, timeout) + heard_after - point.since_heartbeat_ms
@@ -462,7 +469,7 @@ def _split_vote(point: Setting) -> float:
     if timeout is None or point.nodes < 3 or math.isnan(point.lost_at_ms):
         return math.nan
     low, high = _range("election_timeout_ms", timeout)
-    if high == low or math.isnan(point.delay_ms):
+    if high == low or math.isnan(point.delay_ms) or not point.has_equal_voters:
         return math.nan
     return split_vote_probability(point.nodes, point.nodes - 1, point.delay_ms / (high - low))
 

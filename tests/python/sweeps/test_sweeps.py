@@ -342,7 +342,7 @@ def test_each_experiment_has_its_documented_effect() -> None:
     rolled = raft(experiment=experiments.rolling_restart(start_ms=100), trials=10)
     assert (rolled.column("agreed_ms") > 0).all()
     assert (rolled.column("elapsed_ms") >= 4 * 2000 + 500).all()
-    elected = raft(experiment=experiments.leader_crash(leader=0, warm_up_ms=1000), trials=10)
+    elected = raft(experiment=experiments.leader_crash(leader=None, warm_up_ms=1000), trials=10)
     assert (elected.column("from_ms") >= 1000).all()
     assert elected.column("measured").all()
 
@@ -358,7 +358,7 @@ def test_experiments_are_immutable_comparable_and_validated() -> None:
         lambda: experiments.cold_start(horizon_ms=0),
         lambda: experiments.partition(at=(0, 1)),  # type: ignore[arg-type]
         lambda: experiments.rolling_restart(down_ms=10, every_ms=10),
-        lambda: experiments.leader_crash(leader=0),
+        lambda: experiments.leader_crash(leader=None),
         lambda: experiments.schedule([(1, 2)]),
         lambda: experiments.schedule([(1, el.actions.heal())], measure_from=1),
     ):

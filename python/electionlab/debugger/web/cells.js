@@ -21,7 +21,7 @@ const isJoint = (configuration) => configuration?.old_voters.length > 0;
 // The ids of the voters.
 const votersOf = (configuration, about) => (configuration
     ? [...new Set([...configuration.old_voters, ...configuration.voters])].map((v) => about.id(v))
-    : Array.from({ length: about.members }, (_, i) => i + 1));
+    : about.voters ?? Array.from({ length: about.members }, (_, i) => i + 1));
 
 function membershipOf(n, snapshot, about) {
     const configuration = snapshot.nodes[n].log && newestConfiguration(snapshot);
@@ -30,8 +30,8 @@ function membershipOf(n, snapshot, about) {
 }
 
 // Such as "2 of 3", or "2 of 3 and 3 of 5" in a joint configuration.
-function quorumOf(configuration, { quorum, members }) {
-    if (!configuration) return `${quorum} of ${members}`;
+function quorumOf(configuration, about) {
+    if (!configuration) return `${about.quorum} of ${votersOf(configuration, about).length}`;
     return [configuration.old_voters, configuration.voters].filter(({ length }) => length)
         .map(({ length }) => `${(length >> 1) + 1} of ${length}`).join(" and ");
 }

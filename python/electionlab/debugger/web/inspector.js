@@ -108,7 +108,8 @@ class Inspector extends Pane {
                 make("td", { text: "removed" })));
         }
         const members = configurationOf(node);
-        const quorum = members ? quorumOf(members, this.about) : this.about.quorum;
+        const quorum = members && this.about.quorum
+            ? quorumOf(members, this.about) : this.about.quorum;
         const head = node.votes ? make("p", { class: "el-votes",
             text: votesOf(node, n, this.about) + (quorum ? `; a majority is ${quorum}` : "") })
             : null;

@@ -228,10 +228,12 @@ function describeAction(run, row, animation) {
         if (node === run.lastLeader &&
             run.leader === 0) return `Node ${name} crashes. The others do not know it yet.`;
         if (!run.voters.includes(node)) return `Node ${name} crashes. It was not a voter.`;
+        if (run.about.quorum_kind === "custom") return `${who} crashes.`;
         if (isJoint(run.configuration)) return `Node ${name} crashes while the voters change.`;
         if (majority && run.up < run.need) {
             return `Node ${name} crashes. Only ${count(run.up)} of ${count(run.voters.length)} ` +
-                `${run.configuration ? "voters" : "nodes"} are left, which is not a majority.`;
+                `${run.configuration || run.voters.length < run.n ? "voters" : "nodes"}` +
+                ` are left, which is not a majority.`;
         }
         if (majority) return `Node ${name} crashes. ${left}, so ` +
             `${run.leader ? "the leader stays" : "they can elect a leader"}.`;

@@ -141,7 +141,7 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
         ("liveness", "recovery_ms"): quantile(found["recovered_ms"], 0.5),
         ("fault tolerance", "failures_survived_per_h"): per_hour(found["survived"], hours),
         ("fault tolerance", "time_led"): mean(found["led_share"], 0, 1),
-        ("fault tolerance", "time_led_with_a_majority"): mean(found["connected_share"], 0, 1),
+        ("fault tolerance", "time_led_with_a_quorum"): mean(found["connected_share"], 0, 1),
         ("agreement", "time_in_agreement"): mean(found["agreed_share"], 0, 1),
         ("stability", "unexplained_changes_per_h"): per_hour(found["unexplained"], hours),
         ("stability", "leader_changes_per_h"): per_hour(found["changes"], hours),
