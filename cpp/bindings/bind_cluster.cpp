@@ -330,7 +330,7 @@ void bind_cluster(py::module_& m) {
             "is_cut(self, sender: object, receiver: object) -> bool\n\nWhether messages in this "
             "direction are lost.")
         .def(
-            "forms_quorum",
+            "_forms_quorum",
             [](const Cluster& c, const py::list& nodes) {
                 std::vector<bool> given(c.actors() + 1);
                 for (const py::handle node : nodes) {

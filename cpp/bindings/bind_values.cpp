@@ -1,12 +1,10 @@
-// Python bindings for the engine's validation of settings and quorums. Python uses them to reject
+// Python bindings for the engine's validation of settings. Python uses them to reject
 // an invalid setting as soon as the user creates it.
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/core/names.h"
-#include "electionlab/core/node_set.h"
-#include "electionlab/core/quorum.h"
 #include "electionlab/node/options.h"
 #include "electionlab/services/resource.h"
 #include "electionlab/sim/config.h"
@@ -63,23 +61,6 @@ void bind_values(py::module_& m) {
         },
         py::arg("value"),
         "A deep copy of the plain data in a state or message; None if it contains other types.");
-    m.def(
-        "is_quorum",
-        [](const py::object& quorum, NodeId voters, const std::vector<NodeId>& votes) {
-            NodeSet<max_nodes> nodes;
-            for (const NodeId node : votes) {
-                if (node < 1 || node > max_nodes) {
-                    invalid("votes", std::to_string(node),
-                            "must be from 1 to " + std::to_string(max_nodes));
-                }
-                nodes.insert(node);
-            }
-            return Quorum::from_value(from_python(quorum, "quorum"), "quorum")
-                .is_met(nodes, voters);
-        },
-        py::arg("quorum"), py::arg("voters"), py::arg("votes"),
-        "Whether these votes form a quorum. The number of voters matters for quorums that only "
-        "count votes.");
 }
 
 }  // namespace electionlab::bindings

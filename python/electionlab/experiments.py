@@ -379,14 +379,14 @@ class Partition(WithLeader):
 
         def is_too_large(size: int) -> bool:
             rest = order[size:] + services
-            return cluster.forms_quorum(order[:size]) or not cluster.forms_quorum(rest)
+            return cluster._forms_quorum(order[:size]) or not cluster.forms_quorum(rest)
 
         if self.leader_side is not None:
             size = whole_number("leader_side", self.leader_side, 1, len(members) - 1)
         elif cluster.quorum_kind == "service":
             # No set of members is a quorum without the services, so any size would do.
             size = max(1, (len(members) - 1) // 2)
-        elif cluster.forms_quorum([leader]):
+        elif cluster._forms_quorum([leader]):
             raise ValueError(
                 f"leader={leader!r}: is a quorum by itself, so no partition puts it in a minority; "
                 "choose another leader, or give leader_side"

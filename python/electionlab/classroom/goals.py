@@ -129,7 +129,7 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
         began = [v for v in inside if v.role == "leader" and v.start_ms >= span.start_ms]
         for group in groups:
             reached = [node for node in services if (group[0], node) not in span.links]
-            if cluster.forms_quorum([cluster.labels[node - 1] for node in (*group, *reached)]):
+            if cluster._forms_quorum([cluster.labels[node - 1] for node in (*group, *reached)]):
                 continue
             candidates = [v for v in inside if v.node in group and v.role == "candidate"]
             if not candidates:

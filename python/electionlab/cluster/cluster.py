@@ -527,7 +527,7 @@ class Cluster(Interventions, _core.Cluster):
                 f"protocol={self.protocol!r}: has no quorums, because a node can lead without the "
                 "votes of others"
             )
-        return self.forms_quorum([label_of(node) for node in nodes])
+        return self._forms_quorum([label_of(node) for node in nodes])
 
     # --- actions ----------------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ quorum was answering some leader's heartbeats (Howard and Abraham 2020).
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -36,15 +37,13 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         )
     if not within_ms > 0:
         raise ValueError(f"within_ms={within_ms!r}: must be above 0")
-    options = trace.recipe["protocol"]["options"]
-    learners = set(options.get("non_voters", []))
-    voters = trace.nodes - len(learners)
-    known: dict[frozenset[int], bool] = {}
+    options, members = trace.recipe["protocol"]["options"], trace.labels[: trace.nodes]
+    config = {} if isinstance(members, range) else {"labels": list(members)}
+    cluster = _core.Cluster(trace.protocol, trace.nodes, options, config, False)
 
-    def quorum(nodes: frozenset[int]) -> bool:
-        if nodes not in known:
-            known[nodes] = _core.is_quorum(options.get("quorum", "majority"), voters, list(nodes))
-        return known[nodes]
+    @functools.cache
+    def quorum(ids: frozenset[int]) -> bool:
+        return cluster._forms_quorum([members[id - 1] for id in ids])
 
     def heard_by_quorum(times: dict[int, int]) -> int | None:
         """Returns when the leader last heard from a whole quorum, or None if it never did.
@@ -55,7 +54,7 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         since: set[int] = set()
         for node in sorted(times, key=lambda node: -times[node]):
             since.add(node)
-            if quorum(frozenset(since - learners)):
+            if quorum(frozenset(since)):
                 return times[node]
         return None
 

@@ -192,13 +192,15 @@ def test_paxos_without_a_quorum_says_so() -> None:
 
 @pytest.mark.slow
 def test_only_the_answers_of_voters_acknowledge_a_leader() -> None:
-    def share(lost: list[int]) -> float:
-        cluster = warm(el.Raft(5, non_voters=[4, 5]), actions=map(el.actions.crash, lost))
+    def share(lost: str) -> float:
+        cluster = warm(
+            el.Raft(list("abcde"), non_voters=["d", "e"]), "a", actions=map(el.actions.crash, lost)
+        )
         cluster.run(until=1000)
         return cluster.trace.acknowledged_share(within_ms=100)
 
-    assert share([2, 3]) == 0
-    assert share([3, 4, 5]) > 0.9
+    assert share("bc") == 0
+    assert share("cde") > 0.9
 
 
 # --- experiments ----------------------------------------------------------------------------------
