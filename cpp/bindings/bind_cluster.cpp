@@ -349,6 +349,7 @@ void bind_cluster(py::module_& m) {
                 return c.quorums().is_voter(check_node(c, node), c.configuration());
             },
             py::arg("node"),
+            "is_voter(self, node: object) -> bool\n\n"
             "False for a service, a non-voter, a learner and a node that is not in the current "
             "membership. True for all other members.")
         .def_property_readonly(

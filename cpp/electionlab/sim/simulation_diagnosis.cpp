@@ -236,7 +236,9 @@ EL_SMALL std::string Simulation::what_hinders() const {
     // If the protocol does not elect by a quorum, one missing node or cut link may block it. This
     // is not true of every protocol, so report the fault only as a likely cause.
     if (!quorums_->members_vote()) {
-        if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
+        // An election through a service needs no other member.
+        if (const NodeId missing = members_ - monitor_.live_members();
+            missing > 0 && quorums_->kind() == QuorumKind::none) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +
                    (missing == 1 ? "is" : "are") + " down or paused";
         }

@@ -387,7 +387,9 @@ class Cluster(Interventions, _core.Cluster):
         if self.leader is not None:
             reason = f"no agreement on node {self.leader} within {within}: {reason}"
         elif state != "impossible":
-            reason = f"no leader within {within}" + (f": {reason}" if reason else "")
+            reason = f"no leader within {within}" + (
+                f": {reason}" if reason and not ran_out else ""
+            )
         return NoLeader(reason, self.now)
 
     def run_until_new_leader(

@@ -300,8 +300,8 @@ def test_metrics_and_reports_are_tables() -> None:
     assert after["messages"]["sent"] > before["messages"]["sent"]
     assert len(after["failovers"]) == 1
     [failover] = cluster.failovers
-    assert failover["by_fault"]
-    assert failover["successor"] == cluster.leader
+    assert failover.by_fault
+    assert failover.successor == cluster.leader
     assert failover.agreed_ms == pytest.approx(cluster.now - failover.lost_ms)
     assert cluster.fault_report["actions"]["crash"] == {"asked": 1, "effective": 1}
     cluster.heal()

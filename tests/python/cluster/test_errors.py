@@ -344,7 +344,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("peek 3", lambda c: c.peek(3), "action=3"),
     ("peek", lambda c: c.peek(el.actions.crash(9)), "crash.node=9"),
     ("observe", lambda c: c.observe(3), "observer=3: must be a function"),
-    ("replay", lambda c: c.replay([], 0, 0), "only a fresh cluster"),
+    ("replay", lambda c: c._replay([], 0, 0), "only a fresh cluster"),
     ("is_cut", lambda c: c.is_cut(1, 99), "receiver=99"),
     ("actor_kind", lambda c: c.actor_kind(99), "node=99"),
     ("view", lambda c: c.view(0), "node=0"),

@@ -164,6 +164,12 @@ def test_elections_that_were_won_are_not_blamed_for_a_later_loss() -> None:
     assert "since node 5 was lost at 203.4 ms: no node has run for election" in cluster.explain()
 
 
+def test_a_crashed_contender_is_not_blamed_while_its_lease_runs() -> None:
+    cluster = el.Cluster(el.Lease(2), seed=1)
+    cluster.crash(cluster.run_until_leader())
+    assert "down" not in cluster.explain()
+
+
 def test_the_explanation_mentions_a_violation() -> None:
     cluster = el.Cluster(el.Bully(3), seed=1, initial_leader=3, one_leader_at_a_time=True)
     cluster.isolate(3)
