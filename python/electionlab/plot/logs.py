@@ -169,7 +169,7 @@ def _is_configuration(entry: LogEntry) -> bool:
 
 
 def _label(entry: LogEntry) -> str:
-    return style.plain(entry.label, longest=24 if _is_configuration(entry) else 8)
+    return style.plain(entry.label, longest=24)
 
 
 def _width(columns: Columns) -> float:

@@ -1,13 +1,17 @@
 """Collects the client requests of a `RaftLog` run, and the answers that they got.
 
-The answers are parsed from the trace notes, in which nodes explain their decisions. Nodes do not
+The answers are read from the trace notes, in which nodes explain their decisions. Nodes do not
 keep answers in their state, because the model checker would then have to distinguish states that
 differ only in past answers.
+
+Each pending request has a key at its node, and the note that answers it names the same key. The key
+of a value is the index of its entry. The key of a read is the first round of heartbeats that can
+confirm it. A membership change needs no key, because a node carries out only one at a time.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -17,11 +21,11 @@ from electionlab._util.optional import require
 if TYPE_CHECKING:
     import pandas as pd
 
-    from electionlab.traces.trace import Trace
+    from electionlab.traces.trace import Note, Trace
 
 _COLUMNS = {
-    "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
-    "value": "Int64", "outcome": "str", "entry": "Int64",
+    "id": "int64", "asked_ms": "float64", "answered_ms": "float64", "node": "int64",
+    "request": "str", "value": "object", "outcome": "str", "entry": "Int64",
 }  # fmt: skip
 #: A node writes a note into the trace for each client request that it receives. This table maps the
 #: note's id to the kind of request and the request's outcome so far.
@@ -36,25 +40,36 @@ _ASKED = {
     "refuses_change_no_leader_left": ("change", "refused"),
     "refuses_change_quorum": ("change", "refused"),
     "refuses_change_unknown_node": ("change", "refused"),
-    "answers_read_by_lease": ("read", "pending"),
-    "answers_read_unchecked": ("read", "pending"),
+    "answers_read_by_lease": ("read", "applied"),
+    "answers_read_unchecked": ("read", "applied"),
     "delays_read_for_next_round": ("read", "pending"),
     "delays_read_for_quorum": ("read", "pending"),
     "refuses_read_not_leader": ("read", "not leader"),
     "refuses_read_handover": ("read", "refused"),
 }
 #: Maps the id of a trace note to (kind of request, outcome). A node writes one of these notes when
-#: it answers a client. The note answers the node's oldest pending request of that kind. If the note
-#: has a field `count`, it answers the oldest `count` requests.
+#: it answers pending requests.
 _ANSWERED = {
     "answers_value_applied": ("value", "applied"),
     "answers_value_unknown": ("value", "unknown"),
     "answers_change_applied": ("change", "applied"),
     "answers_change_unknown": ("change", "unknown"),
     "answers_change_replaced": ("change", "refused"),
-    "returns_state": ("read", "applied"),
+    "answers_queued_reads": ("read", "applied"),
     "abandons_reads": ("read", "not leader"),
 }
+Row = dict[str, Any]
+
+
+def _take_answered(pending: dict[int, list[Row]], note: Note) -> list[Row]:
+    """Removes and returns the requests that a note answers. ``pending`` has them by key."""
+    if "value" in note.fields:
+        keys = [note.fields["index"]]
+    elif "round" in note.fields:
+        keys = [key for key in pending if key <= note.fields["round"]]
+    else:
+        keys = list(pending)
+    return [row for key in keys for row in pending.pop(key, ())]
 
 
 def answers(trace: Trace) -> pd.DataFrame:
@@ -68,30 +83,41 @@ def answers(trace: Trace) -> pd.DataFrame:
     crash = (columns["kind"] == kinds.index("view")) & (
         columns["role"] == trace.roles.index("down")
     )
-    rows: list[dict[str, Any]] = []
-    waiting: dict[int, dict[str, deque[dict[str, Any]]]] = defaultdict(lambda: defaultdict(deque))
+    rows: list[Row] = []
+    # The pending requests by node and kind of request, and then by key.
+    pending: dict[tuple[int, str], dict[int, list[Row]]] = defaultdict(dict)
+    # The reads that the current event has answered, until a note says which entry they saw.
+    reads: list[Row] = []
     for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
         node, now, note = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.note(int(i))
         # A row without a note must be a crash, because the loop visits only notes and crashes. A
         # crashed node never answers its pending requests, so their outcome is unknown.
         if note is None:
-            for queue in waiting.pop(node, {}).values():
-                for row in queue:
-                    row["outcome"] = "unknown"
+            for request in ("value", "change", "read"):
+                for waiting in pending.pop((node, request), {}).values():
+                    for row in waiting:
+                        row["outcome"] = "unknown"
             continue
-        known = {"value": note.fields.get("value"), "entry": note.fields.get("index")}
-        known = {name: number for name, number in known.items() if number is not None}
+        fields, answered = note.fields, []
         if note.id in _ASKED:
             request, outcome = _ASKED[note.id]
-            row = {"asked_ms": now, "node": node, "request": request, "outcome": outcome, **known}
+            row = {"id": note.step, "asked_ms": now, "node": note.node, "request": request}
+            row |= {"value": fields.get("value"), "outcome": outcome, "entry": fields.get("index")}
             rows.append(row)
             if outcome == "pending":
-                waiting[node][request].append(row)
+                key = fields.get("index", fields.get("round", 0))
+                pending[node, request].setdefault(key, []).append(row)
             else:
-                row["answered_ms"] = now
+                answered = [row]
         elif note.id in _ANSWERED:
             request, outcome = _ANSWERED[note.id]
-            queue = waiting[node][request]
-            for _ in range(min(note.fields.get("count", 1), len(queue))):
-                queue.popleft().update(known, answered_ms=now, outcome=outcome)
+            answered = _take_answered(pending[node, request], note)
+        elif note.id == "returns_state":
+            # This note follows the answers to reads in the same event, and says what they saw.
+            while reads:
+                reads.pop()["entry"] = fields["index"]
+        for row in answered:
+            row.update(answered_ms=now, outcome=outcome, entry=fields.get("index"))
+            if (request, outcome) == ("read", "applied"):
+                reads.append(row)
     return pd.DataFrame(rows, columns=list(_COLUMNS), dtype=object).astype(_COLUMNS)
