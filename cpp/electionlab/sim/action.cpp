@@ -191,24 +191,23 @@ void read_fields(Action& action, const std::string& name, const std::vector<Fiel
 void read_command(Action& action, Reader& in, const ActionScope& scope) {
     action.command = in.text("command", "");
     const std::vector<KindInfo>& kinds = description_of(scope).commands;
-    if (const auto kind = std::ranges::find(kinds, action.command, &KindInfo::name);
-        kind != kinds.end()) {
-        action.fields = with_node_ids({"", FieldType::record, {}, kind->fields}, action.fields,
-                                      scope, kind->name, false);
-    }
+    const auto kind = std::ranges::find(kinds, action.command, &KindInfo::name);
     try {
-        check_command(kinds, action.command, action.fields);
+        if (kind != kinds.end()) {
+            action.fields = with_node_ids({"", FieldType::record, {}, kind->fields}, action.fields,
+                                          scope, kind->name, false);
+        }
     } catch (const InvalidArgument& error) {
         // A simulation cannot create a machine, which surprises a user who adds a member.
-        const bool adds_member = action.command == "AddVoter" || action.command == "AddLearner" ||
-                                 action.command == "ChangeVoters";
-        if (!adds_member || std::ranges::count(kinds, action.command, &KindInfo::name) == 0) {
+        if (kind->name != "AddVoter" && kind->name != "AddLearner" &&
+            kind->name != "ChangeVoters") {
             throw;
         }
         throw InvalidArgument(std::string(error.what()) +
                               ". Declare a machine that joins later at the start, and leave it out "
                               "of the voters, as in RaftLog(nodes=4, voters=[1, 2, 3])");
     }
+    check_command(kinds, action.command, action.fields);
 }
 
 void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) {
