@@ -90,12 +90,13 @@ def test_a_released_lease_is_taken_over_within_the_bound(
     assert wait_ms + (delays - 1) * delay_ms < slowest_ms <= wait_ms + delays * delay_ms
 
 
-def test_a_release_that_overtakes_a_renewal_costs_a_ttl() -> None:
+def test_a_late_renewal_does_not_undo_a_release() -> None:
     cluster = el.Cluster(el.Lease(2, retry_interval_ms=60), seed=1, initial_leader=1)
     cluster.run(until=50)
     cluster.command(1, "Resign")
     cluster.deliver("Release")
-    assert cluster.run_until_leader().at_ms > 50 + 150
+    assert cluster.run_until_leader().at_ms <= 50 + 60 + 3 * 10
+    assert "ignores_released_holder" in [note.id for note in cluster.trace.notes()]
 
 
 def test_a_release_during_a_renewal_is_refused_in_kubernetes() -> None:
