@@ -124,9 +124,8 @@ def test_a_ring_is_drawn_clockwise_in_its_order(browser: Any, view: Any) -> None
         angles = [math.atan2(x + 1e-6, -y) % math.tau for x, y in places]
         assert angles == sorted(angles)
         if view == "simple":
-            assert sorted(map(int, page.locator(".el-message").all_text_contents())) == sorted(
-                order
-            )
+            carried = page.locator(".el-message").all_text_contents()
+            assert sorted(map(int, carried)) == sorted(order)
         else:
             expect(page.locator("[data-edge]")).to_have_count(5)
         watched.screenshot(f"ring-{view}")

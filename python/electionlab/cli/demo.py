@@ -35,8 +35,8 @@ import electionlab as el
 cluster = el.Cluster(el.Raft(nodes=5), seed={seed})  # or el.Bully(nodes=5), el.Zab(nodes=5), ...
 print(cluster.run_until_leader(agreed=True))
 cluster.run_for(100)  # simulated milliseconds
-cluster.crash("leader")
-print(cluster.run_until_leader(agreed=True))
+cluster.crash("leader")  # or isolate, pause, ...
+print(cluster.run_until_new_leader(agreed=True))
 """
 
 
