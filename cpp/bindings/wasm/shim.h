@@ -28,11 +28,12 @@ namespace ranges {
 EL_OVER_RANGE(all_of)
 EL_OVER_RANGE(any_of)
 EL_OVER_RANGE(count_if)
-EL_OVER_RANGE(find)
 EL_OVER_RANGE(find_if)
+EL_OVER_RANGE(is_sorted)
 EL_OVER_RANGE(lower_bound)
 EL_OVER_RANGE(max_element)
 EL_OVER_RANGE(none_of)
+EL_OVER_RANGE(partition_point)
 EL_OVER_RANGE(replace)
 EL_OVER_RANGE(sort)
 #undef EL_OVER_RANGE
@@ -40,6 +41,11 @@ EL_OVER_RANGE(sort)
 template <class Project = identity>
 constexpr auto count(auto&& range, const auto& value, Project project = {}) {
     return ranges::count_if(range, [&](auto& item) { return std::invoke(project, item) == value; });
+}
+
+template <class Project = identity>
+constexpr auto find(auto&& range, const auto& value, Project project = {}) {
+    return ranges::find_if(range, [&](auto& item) { return std::invoke(project, item) == value; });
 }
 
 constexpr auto max(auto&& range) { return *ranges::max_element(range); }

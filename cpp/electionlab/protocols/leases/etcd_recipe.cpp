@@ -116,7 +116,7 @@ void EtcdRecipe::on_start(State& s, const Context& ctx, Effects& effects) {
             const kv::LeaseId lease = s.disk.store.grant(ttl);
             s.memory.service.renew(lease, ctx.clock + ttl);
             (void)s.disk.store.commit(
-                {0, key_of(lease), 0, kv::Then::put, std::int64_t{ctx.initial_leader}, lease});
+                {0, key_of(lease), 0, kv::Then::put, ctx.initial_leader, lease});
             effects.persist();
             set_expiry(s, ctx, effects);
         }
