@@ -46,9 +46,10 @@ class About {
         return this.shortened.get(most)[n - 1];
     }
 
-    // The length of the longest of the members' short names.
+    // The width of the longest of the members' short names, in characters of average width.
     longestName(most) {
-        return Math.max(...this.topology.order.map((n) => this.shortName(n, most).length));
+        const width = (name) => name.length + 0.6 * (name.match(/[…mwMW]|\p{Ideo}/gu)?.length ?? 0);
+        return Math.max(...this.topology.order.map((n) => width(this.shortName(n, most))));
     }
 
     // Whether the topology has a link between two nodes. A service is linked to every node.

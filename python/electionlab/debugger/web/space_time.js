@@ -1,6 +1,6 @@
 // The space-time diagram, in which bars show roles and arrows show messages.
 
-const LANE_NAME_LENGTH = 11;
+const LANE_NAME_LENGTH = 12;
 const MAX_ARROWS = 1500;
 const MAX_CHUNKS = 24;
 
