@@ -20,34 +20,15 @@ A module is imported when one of its names is first used.
 """
 
 import importlib.util
-from typing import Any
 
 import lazy_loader
 
-_load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
+from electionlab._util.attributes import suggest_names
+
+__getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
 # Leave the submodules out of `__all__`. Otherwise `from electionlab import *` would import `plot`,
 # which fails if the optional Matplotlib is not installed.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-# If a user asks for an unknown name, the error suggests a similar name from these submodules. The
-# other submodules are not searched, because they are slow to import.
-_SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
-
-
-def __getattr__(name: str) -> Any:
-    """Imports a public name on first use.
-
-    For an unknown name, the AttributeError suggests the most similar public name.
-    """
-    if name in _names:
-        return _load(name)
-    message = f"module {__name__!r} has no attribute {name!r}"
-    if not name.startswith("_"):
-        from electionlab._core import closest
-
-        paths = {each: f"{home}.{each}" for home in _SEARCHED for each in _load(home).__all__}
-        paths |= {each: each for each in _names}
-        if near := name if name in paths else closest(name, list(paths)):
-            message += f"; did you mean {paths[near]!r}?"
-    raise AttributeError(message)
+suggest_names(__name__)

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from electionlab import _core
+from electionlab._util.attributes import suggest_names
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import milliseconds, whole_number
 
@@ -195,3 +196,6 @@ DELAY_KINDS = (
     "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical", "percentiles",
     "histogram",
 )  # fmt: skip
+
+
+suggest_names(__name__, uniform="(min_ms, max_ms)", constant="a plain number")

@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from electionlab import _core
+from electionlab._util.attributes import suggest_names
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, checked_label
 from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
@@ -744,3 +745,6 @@ __all__: Sequence[str] = [
     "schedule",
     "watch",
 ]
+
+
+suggest_names(__name__)

@@ -10,12 +10,14 @@ from __future__ import annotations
 import functools
 import inspect
 import numbers
+import os
 import re
 import types
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ParamSpec, TypeVar, cast
 
+from electionlab._util.attributes import suggest_attributes
 from electionlab._util.validation import meant
 
 P = ParamSpec("P")
@@ -32,7 +34,8 @@ def explained(target: C) -> C:
 
     On a class, the decorator wraps ``__init__`` and the public methods that the class itself
     defines. Put the decorator above ``@dataclass``, because ``__init__`` exists only after
-    ``@dataclass`` has run.
+    ``@dataclass`` has run. It also makes an unknown attribute suggest the right one. That slows
+    every attribute read by some nanoseconds, which a class avoids by setting ``_FAST_ATTRIBUTES``.
     """
     if not isinstance(target, type):
         return cast(C, _wrapped(target, target.__name__))
@@ -46,6 +49,8 @@ def explained(target: C) -> C:
         elif isinstance(method, classmethod):
             wrapped = _wrapped(method.__func__, f"{target.__name__}.{name}")
             setattr(target, name, classmethod(wrapped))
+    if not any(hasattr(target, name) for name in ("__getattr__", "_FAST_ATTRIBUTES")):
+        suggest_attributes(target)
     return cast(C, target)
 
 
@@ -98,10 +103,15 @@ def _signature_mismatch(
         if argument not in names and not any(p.kind is p.VAR_KEYWORD for p in taken):
             if not names:
                 return f"{argument}={value!r}: {name} takes no arguments"
+            if home := _home(function, argument, value, (*args, *given.values())):
+                return f"{argument}={value!r}: {name} takes it as part of another argument: {home}"
             return f"{argument}={value!r}: {meant(argument, names, f'{name} takes')}"
     placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     if len(args) > len(placed):
         others = [each for each in names if each not in placed]
+        if "ax" in others and isinstance(args[len(placed)], (str, os.PathLike)):
+            path = args[len(placed)]
+            return f"{path!r}: {name} returns axes; to save them, add .figure.savefig({path!r})"
         return f"{args[len(placed)]!r}: {name} takes {_listed(placed)} by position" + (
             f"; use one of the keywords {', '.join(others)}" if others else " and nothing else"
         )
@@ -119,6 +129,33 @@ def _signature_mismatch(
     return f"{missing[0]}: must be given to {name}{about}"
 
 
+def _home(function: Callable[..., Any], keyword: str, value: Any, given: Sequence[Any]) -> str:
+    """Shows how to pass an unknown keyword that belongs to one of the function's other arguments.
+
+    Returns "" if it belongs to none of them.
+    """
+    parameters = inspect.signature(function).parameters
+    for argument, parameter in parameters.items():
+        kind = _annotation(function, parameter)
+        for each in typing.get_args(kind) or [kind]:
+            if keyword in getattr(each, "__dataclass_fields__", ()):
+                return f"{argument}={each.__name__}({keyword}={value!r})"
+    protocol = next((each for each in given if hasattr(type(each), "engine_name")), None)
+    if "protocol" in parameters and keyword in ("nodes", *getattr(protocol, "options", ())):
+        swept = f"over={{{keyword!r}: [...]}} or " if "over" in parameters else ""
+        return f"{swept}{type(protocol).__name__ if protocol else 'Raft'}({keyword}=...)"
+    return ""
+
+
+def _annotation(function: Callable[..., Any], parameter: inspect.Parameter) -> Any:
+    """Evaluates a parameter's annotation."""
+    try:
+        return eval(str(parameter.annotation), dict(inspect.unwrap(function).__globals__))
+    except Exception:
+        # The annotation may be missing, or its type may be imported only for type checkers.
+        return Any
+
+
 def _wrong_type(
     function: Callable[..., Any], args: Sequence[Any], given: Mapping[str, Any], error: Exception
 ) -> str | None:
@@ -126,7 +163,7 @@ def _wrong_type(
 
     Returns None if there is no such argument, or if ``error`` already names an argument.
     """
-    signature, names = inspect.signature(function), inspect.unwrap(function).__globals__
+    signature = inspect.signature(function)
     try:
         bound = signature.bind(*args, **given).arguments
     except TypeError:
@@ -140,13 +177,7 @@ def _wrong_type(
         parameter = signature.parameters[argument]
         if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             continue
-        try:
-            kind = eval(str(parameter.annotation), dict(names))
-        except Exception:
-            # Skip an annotation that cannot be evaluated, such as one whose type is imported only
-            # for type checkers.
-            continue
-        if not _is_a(value, kind):
+        if not _is_a(value, _annotation(function, parameter)):
             return f"{argument}={value!r}: must be {parameter.annotation}"
     return None
 

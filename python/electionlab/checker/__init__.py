@@ -8,4 +8,7 @@ model of time. `shrink` shortens a failing run. `state_graph` returns all states
 
 import lazy_loader
 
+from electionlab._util.attributes import suggest_names
+
 __getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)
+suggest_names(__name__)

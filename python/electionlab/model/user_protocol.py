@@ -171,6 +171,8 @@ class NodeContext:
         memory: State that is lost in a crash. Change it in place.
     """
 
+    _FAST_ATTRIBUTES = True  # handlers read this object's attributes in every event
+
     def __init__(
         self,
         protocol: UserProtocol,
@@ -346,6 +348,8 @@ class UserProtocol:
             override `has_quorum`.
         non_voters: The members that never count towards a quorum.
     """
+
+    _FAST_ATTRIBUTES = True  # handlers read this object's attributes in every event
 
     name: str = ""
     title: str = ""

@@ -6,6 +6,7 @@ figure's main finding and is computed from the data. To replace it, call ``ax.se
 loc="left")``.
 """
 
+from electionlab._util.attributes import suggest_names
 from electionlab._util.optional import require
 
 require("matplotlib")
@@ -30,3 +31,6 @@ __all__ = [
     "svg",
     "trace_html",
 ]
+
+
+suggest_names(__name__)

@@ -6,6 +6,7 @@ one that was written in C++. The handlers of an `electionlab.UserProtocol` recei
 and a `Message`. A `Topology` holds the ring or graph on which a protocol runs.
 """
 
+from electionlab._util.attributes import suggest_names
 from electionlab.model.topology import Topology
 from electionlab.model.user_protocol import Message, NodeContext
 from electionlab.protocols.catalog import (
@@ -28,3 +29,6 @@ __all__ = [
     "load_protocol",
     "make_protocol",
 ]
+
+
+suggest_names(__name__)

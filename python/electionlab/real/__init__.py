@@ -6,4 +6,7 @@ cluster.
 
 import lazy_loader
 
+from electionlab._util.attributes import suggest_names
+
 __getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)
+suggest_names(__name__)

@@ -1,0 +1,183 @@
+"""Errors for unknown attributes of objects and modules, which suggest the name that was meant.
+
+The hooks are installed at run time, so type checkers do not see them and still find misspellings.
+"""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import sys
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+# Each key lists words that a user may try, and its value lists our names for them. A name is
+# suggested only where it exists. Case and underscores do not matter in the keys.
+_SYNONYMS = {
+    "kill kill_node stop stop_node fail shutdown terminate crash_leader kill_leader": "crash",
+    "recover revive reboot bring_up": "restart",
+    "freeze suspend": "pause",
+    "unfreeze unpause": "resume",
+    "split split_network netsplit": "partition",
+    "disconnect": "isolate cut",
+    "reconnect connect repair unpartition rejoin": "heal",
+    "advance sleep wait simulate": "run_for",
+    "elect elect_leader election run_election wait_for_leader await_leader": "run_until_leader",
+    "get_leader current_leader master primary coordinator winner": "leader",
+    "time clock now_ms elapsed timestamp": "now at_ms end_ms elapsed_ms",
+    "events steps": "event_count trace",
+    "history": "trace",
+    "stats statistics": "metrics",
+    "servers peers replicas size": "nodes",
+    "id node_id name label": "node",
+    "state status is_leader is_alive alive": "role",
+    "type": "kind",
+    "src source": "peer",
+    "copy clone snapshot": "fork",
+    "back rewind reset": "undo seek",
+    "schedule": "at",
+    "submit append write put": "propose command",
+    "add_node add_server join": "add_member",
+    "to_pandas to_dataframe to_df df dataframe frame table summary results": "to_frame",
+    "to_json to_jsonl dump export": "save",
+    "save": "to_parquet",
+    "load": "read_parquet",
+    "to_gif to_svg gif": "animate",
+    "show draw visualize visualise": "plot",
+    "plot show draw hist plot_cdf": "plot_ecdf plot_lines plot_heatmap",
+    "mean median percentile quantile": "estimate estimates",
+    "ok passed failed success safe valid holds": "proved violated",
+    "trace violation": "counterexample",
+    "zookeeper zk": "Zab ZkRecipe ZkLock",
+    "etcd": "EtcdRecipe presets",
+    "kubernetes k8s": "KubernetesLease",
+    "lcr": "ChangRoberts",
+    "hs": "HirschbergSinclair",
+    "vr vsr viewstamped_replication": "Viewstamped",
+    "gossip": "Swim",
+    "simulation simulator sim": "Cluster",
+    "model_check verify": "check",
+    "gaussian gauss": "normal",
+    "crash failover": "leader_crash",
+}
+
+# The namespaces in which the name of a module's missing attribute is looked for. The others are
+# slow to import.
+_NAMESPACES = (
+    "types", "classroom", "studies", "checker", "sweeps", "experiments", "protocols", "delays",
+    "actions",
+)  # fmt: skip
+
+# An error lists the valid names only if there are at most this many.
+_MAX_LISTED = 40
+
+
+def _plain(name: str) -> str:
+    return name.replace("_", "").lower()
+
+
+def no_attribute(
+    owner: str, name: str, own: Iterable[str], elsewhere: Mapping[str, str] | None = None
+) -> AttributeError:
+    """Builds the error for an unknown attribute, with the names that may have been meant.
+
+    Args:
+        owner: What lacks the attribute, such as "Cluster".
+        name: The attribute.
+        own: The attributes that exist. Private ones are ignored.
+        elsewhere: Names that exist on related objects, each with the way to write it from here,
+            such as ``{"save": "trace.save"}``.
+    """
+    from electionlab._core import closest
+
+    message = f"{owner} has no attribute {name!r}"
+    if name.startswith("_"):
+        return AttributeError(message)
+    names = [each for each in dict.fromkeys(own) if not each.startswith("_")]
+    paths = {**(elsewhere or {}), **{each: each for each in names}}
+    if "to_frame" in paths:
+        paths.setdefault("to_csv", f"{paths['to_frame']}().to_csv")
+    text = name if name.isprintable() else ""
+    ours = [
+        each
+        for theirs, words in _SYNONYMS.items()
+        if _plain(text) in _plain(theirs).split()
+        for each in words.split()
+    ]
+    # There are so many names elsewhere that some are similar by chance, so ask for more there.
+    alike = [each for each in paths if each[:2].lower() == text[:2].lower()]
+    found = (
+        [each for each in paths if _plain(each) == _plain(text)][-1:]
+        or [each for each in ours if each in names]
+        or [each for each in ours if each in paths]
+        or [each for each in [closest(text, names) or closest(text, alike)] if each]
+    )
+    if found:
+        message += f"; did you mean {' or '.join(repr(paths[each]) for each in found)}?"
+        if paths[found[0]].removeprefix("electionlab.") == f"actions.{found[0]}":
+            message += f" That only describes the action, and cluster.{found[0]} performs it."
+    elif len(names) <= _MAX_LISTED:
+        message += f"; it has {', '.join(names)}"
+    # With ``name`` but no ``obj``, Python does not add a suggestion of its own.
+    return AttributeError(message, name=name)
+
+
+def suggest_attributes(cls: type) -> None:
+    """Makes an unknown attribute of the class's objects suggest the right one.
+
+    If the class has a method ``_elsewhere``, it supplies that argument of `no_attribute`.
+    """
+
+    def __getattr__(self: object, name: str) -> Any:
+        if name.startswith("_") or hasattr(type(self), name):
+            # Python also calls this hook if a property has raised an AttributeError. Repeating the
+            # lookup raises the original error.
+            return object.__getattribute__(self, name)
+        elsewhere = getattr(type(self), "_elsewhere", lambda _: None)(self)
+        raise no_attribute(type(self).__name__, name, dir(self), elsewhere)
+
+    cls.__getattr__ = __getattr__  # type: ignore[attr-defined]
+
+
+def refuse_calls(cls: type, attribute: str) -> None:
+    """Explains the mistake of calling the property ``attribute``, whose value is a ``cls``."""
+
+    def __call__(*_: Any, **__: Any) -> None:
+        raise TypeError(f"{attribute} is a property, so write it without parentheses")
+
+    cls.__call__ = __call__  # type: ignore[method-assign]
+
+
+def _is_submodule(module: str, name: str) -> bool:
+    is_package = hasattr(sys.modules[module], "__path__")
+    return is_package and name.isidentifier() and bool(importlib.util.find_spec(f"{module}.{name}"))
+
+
+def suggest_names(module: str, **elsewhere: str) -> None:
+    """Makes an unknown attribute of a module suggest a public name of the whole package.
+
+    Args:
+        module: The module's name.
+        elsewhere: Further names that a user may try, each with what to write instead.
+    """
+    this = sys.modules[module]
+    # A module that imports its names on first use has a hook already.
+    load = vars(this).get("__getattr__")
+
+    def __getattr__(name: str) -> Any:
+        if load is not None and name in dir(this):
+            return load(name)
+        # ``from package import module`` asks for the attribute before it imports the module.
+        if name.startswith("_") or _is_submodule(module, name):
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        start = "" if module == "electionlab" else "electionlab."
+        paths = {
+            each: f"{start}{home}.{each}"
+            for home in _NAMESPACES
+            for each in importlib.import_module(f"electionlab.{home}").__all__
+        }
+        paths |= {each: start + each for each in dir(sys.modules["electionlab"])}
+        own = dir(this) if load is not None else this.__all__
+        raise no_attribute(f"module {module!r}", name, own, paths | elsewhere)
+
+    vars(this)["__getattr__"] = __getattr__
