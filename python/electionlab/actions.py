@@ -15,6 +15,7 @@ from typing import Any, Literal
 
 from electionlab import _core
 from electionlab._core import PendingEvent
+from electionlab._util.attributes import suggest_names
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
@@ -142,12 +143,19 @@ def _shown_action(action: Mapping[str, Any]) -> str:
 
 
 def _inner(action: Any, first: str = "") -> Any:
+    if isinstance(action, _core.Event):
+        raise ValueError(
+            f"action={action!r}: has happened already, because the cluster's methods act at once; "
+            "to schedule an action, make it with el.actions, as in el.actions.crash(1)"
+        )
     if not isinstance(action, Mapping) or "action" not in action:
         raise ValueError(f"action={action!r}: must be {first}an action such as el.actions.crash(1)")
     return action
 
 
 def _action(kind: str, **entries: Any) -> Action:
+    if kind != "isolate" and isinstance(node := entries.get("node"), (list, tuple, set, range)):
+        raise ValueError(f"node={node!r}: must be one node; call {kind} once for each")
     return Action({"action": kind, **{k: plain(v) for k, v in entries.items() if v is not None}})
 
 
@@ -236,16 +244,23 @@ def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
 def partition(*groups: NodesLike) -> Action:
     """Cuts every link between nodes of different groups, both ways.
 
-    A node that is in no group keeps all its links, so you can create a partial partition. If a
-    group contains the word "leader", the current leader is removed from all other groups. Inside
-    `at_random`, omit the groups to have them chosen at random.
+    A member that is in no group keeps all its links, and the cluster warns about it; use `cut` for
+    a partial partition. Earlier cuts stay until `heal`. If a group contains the word "leader", the
+    current leader is removed from all other groups. Inside `at_random`, omit the groups to have
+    them chosen at random. The groups may also be given as one list: ``[[1, 2], [3, 4, 5]]``.
 
     Raises:
         ValueError: There is only one group, or an empty one.
     """
+    listed: Any = groups[0] if len(groups) == 1 and isinstance(groups[0], (list, tuple)) else ()
+    if listed and all(isinstance(group, (list, tuple, set, frozenset, range)) for group in listed):
+        groups = tuple(listed)
     sides = [nodes_of("groups", group) for group in groups]
     if len(sides) == 1 or not all(sides):
-        raise ValueError(f"groups={sides!r}: must be two or more groups with nodes in each")
+        raise ValueError(
+            f"groups={sides!r}: must be two or more groups with nodes in each; isolate cuts one "
+            "group off from all others"
+        )
     return _action("partition", groups=sides)
 
 
@@ -662,3 +677,6 @@ def at_random(
         "seed": seed,
     }
     return _action("at_random", plan={k: v for k, v in plan.items() if v is not None})
+
+
+suggest_names(__name__)

@@ -5,6 +5,8 @@ The results of sweeps, checks and studies are in `electionlab.sweeps`, `election
 """
 
 from electionlab._core import Event, PendingEvent
+from electionlab._util.attributes import suggest_names
+from electionlab._util.validation import UsageWarning
 from electionlab.advice.result import Advice
 from electionlab.auditing.result import Audit
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
@@ -31,4 +33,8 @@ __all__ = [
     "PendingEvent",
     "RealLeader",
     "TraceError",
+    "UsageWarning",
 ]
+
+
+suggest_names(__name__)

@@ -10,16 +10,28 @@ import math
 import os
 import re
 import sys
+import warnings
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab import _core
+from electionlab._util.attributes import no_attribute
 
 #: The largest simulated time, in ms. The engine has the same limit.
 MAX_MS = 1e9
 
 T = TypeVar("T")
+
+# The modules whose functions only pass a call on.
+_WRAPPERS = ("electionlab._util.call_errors", "electionlab.cluster.interventions")
+
+
+class UsageWarning(UserWarning):
+    """Warns that a valid call probably does not do what was meant, such as one without effect.
+
+    To silence it, use ``warnings.simplefilter("ignore", electionlab.types.UsageWarning)``.
+    """
 
 
 def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") -> str:
@@ -41,13 +53,23 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 
 
 class Named(dict[str, T]):
-    """A dict that reports an unknown key with a ValueError, which lists the valid keys."""
+    """A dict that reports an unknown key with a ValueError, which lists the valid keys.
+
+    The entries can also be read as attributes.
+    """
 
     #: What the error message calls a key, for example "preset" or "measure".
     kind = "name"
 
     def __missing__(self, name: Any) -> T:
         raise no_such(self.kind, name, self)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> T:
+            if name in self:
+                return self[name]
+            raise no_attribute(type(self).__name__.lstrip("_"), name, self)
 
 
 def whole_number(name: str, value: Any, low: int, high: int | None = None) -> int:
@@ -117,6 +139,19 @@ def truth(name: str, value: Any) -> bool:
     if not isinstance(value, bool) and type(value).__name__ != "bool":
         raise ValueError(f"{name}={value!r}: must be True or False")
     return bool(value)
+
+
+def warn_direct_caller(message: str) -> None:
+    """Issues a `UsageWarning`, but only if the user's own code made the call in progress.
+
+    Other parts of the package stay silent, because they repeat or generate actions on purpose.
+    """
+    frame = sys._getframe(1)
+    passed = (frame.f_globals["__name__"], *_WRAPPERS)
+    while frame.f_back and frame.f_globals.get("__name__") in passed:
+        frame = frame.f_back
+    if frame.f_globals.get("__name__", "").partition(".")[0] != "electionlab":
+        warnings.warn(message, UsageWarning, stacklevel=user_stacklevel())
 
 
 def user_stacklevel() -> int:

@@ -19,7 +19,7 @@ from typing import Any
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.progress import SearchCallback, search_progress
-from electionlab._util.validation import meant, truth, whole_number
+from electionlab._util.validation import meant, truth, warn_direct_caller, whole_number
 from electionlab.actions import Action
 from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
 from electionlab.checker.graph import StateGraph
@@ -257,6 +257,10 @@ class CheckResult:
         """Whether the search found a violation."""
         return bool(self.counterexamples)
 
+    def __bool__(self) -> bool:
+        warn_direct_caller("a check's result always counts as true; test .proved or .violated")
+        return True
+
     @property
     def proved(self) -> bool:
         """Whether the search explored every reachable state and found no violation.
@@ -350,7 +354,15 @@ def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
     name = getattr(predicate, "__name__", "predicate")
 
     def ask(*states: Any) -> bool:
-        said = predicate(*(CheckedState(*state) for state in states))
+        try:
+            said = predicate(*(CheckedState(*state) for state in states))
+        except AttributeError as error:
+            if isinstance(error.obj, dict) and error.name in error.obj:
+                raise AttributeError(
+                    f"{name}: the checker's nodes and messages are dicts, so write "
+                    f'["{error.name}"] in place of .{error.name}'
+                ) from error
+            raise
         return truth(f"{name}({', '.join(['state'] * len(states))})", said)
 
     return ask
@@ -506,7 +518,7 @@ def _commands(commands: Iterable[Action]) -> list[dict[str, Any]]:
 @explained
 def check(
     protocol: Protocol | UserProtocol,
-    invariants: Sequence[str | Predicate] | None = None,
+    invariants: Sequence[str | Predicate] | Mapping[str, Predicate] | None = None,
     *,
     faults: Budget | None = None,
     bounds: Bounds | None = None,
@@ -600,7 +612,8 @@ def check(
             f"invariants={invariants!r}: must be names such as 'one_leader_at_a_time', or "
             "functions of a CheckedState"
         )
-    invariants = None if invariants is None else list(invariants)
+    titled = invariants if isinstance(invariants, Mapping) else None
+    invariants = None if invariants is None else [] if titled else list(invariants)
     names = None if invariants is None else [i for i in invariants if isinstance(i, str)]
     functions = [i for i in invariants or () if not isinstance(i, str)]
     cores = os.cpu_count() or 1
@@ -618,7 +631,7 @@ def check(
         "stop_at_first": truth("stop_at_first", stop_at_first),
         "invariants": names,
     }
-    always, wanted = _named("invariants", functions), _named("sometimes", sometimes)
+    always, wanted = _named("invariants", titled or functions), _named("sometimes", sometimes)
     of_steps = _named("between", between, "two CheckedStates")
     report = _explore(protocol, request, always, wanted, progress, between=of_steps)
     result = CheckResult(protocol, report, request)
@@ -676,6 +689,10 @@ class EventualResult:
     def violated(self) -> bool:
         """Whether the search found a fair run that never reaches the goal."""
         return self.cycle is not None
+
+    def __bool__(self) -> bool:
+        warn_direct_caller("a check's result always counts as true; test .proved or .violated")
+        return True
 
     @property
     def proved(self) -> bool:

@@ -381,7 +381,7 @@ def _run_sweep(
     )
     if result.interrupted:
         typer.echo(
-            f"interrupted: {len(result):,} trials are in {journal}; continue with --resume",
+            f"interrupted: {sum(result.trials):,} trials are in {journal}; continue with --resume",
             err=True,
         )
         raise typer.Exit(130)

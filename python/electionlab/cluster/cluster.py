@@ -5,24 +5,25 @@ from __future__ import annotations
 import html
 import os
 import secrets
-import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 
 from electionlab import _core, actions
 from electionlab._core import Event, PendingEvent
+from electionlab._util.attributes import refuse_calls, suggest_attributes
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, label_of, ranked
 from electionlab._util.validation import (
     end_of_span,
     milliseconds,
     truth,
-    user_stacklevel,
+    warn_direct_caller,
     whole_number,
 )
 from electionlab.actions import Action, NodeLike
 from electionlab.cluster.interventions import Interventions
+from electionlab.cluster.no_effect import surprises, why_no_effect
 from electionlab.cluster.outcomes import (
     Failover,
     Failovers,
@@ -54,6 +55,16 @@ if TYPE_CHECKING:
 #: The default limit on the number of events in a run.
 DEFAULT_MAX_EVENTS = 10_000_000
 
+# Names to which an assignment would have no effect on the run, each with what to use instead.
+_FIXED = {
+    "seed": "Cluster(protocol, seed=...)",
+    "protocol": "set_options, or a new Cluster",
+    "network": "set_link",
+    "machine": "slow, set_disk or set_clock",
+    "leader": "Cluster(protocol, initial_leader=...)",
+    "now": "run(until=...)",
+}
+
 
 def _seed_of(seed: Any) -> int:
     if seed is None:
@@ -68,6 +79,20 @@ def _checked_action(action: Any) -> dict[str, Any]:
     if not isinstance(action, Mapping):
         raise ValueError(f"action={action!r}: must be an action such as el.actions.crash(1)")
     return dict(action)
+
+
+def _holds(condition: Callable[[Any], Any], cluster: Cluster) -> bool:
+    """Asks the ``until`` of `Cluster.run` for the first time, and checks that it fits."""
+    try:
+        return bool(condition(cluster))
+    except TypeError as error:
+        # If the traceback ends here, the call itself has failed and the function never ran.
+        if error.__traceback__ is None or error.__traceback__.tb_next is not None:
+            raise
+    raise ValueError(
+        f"until={condition!r}: must take the cluster as its only argument, as in "
+        "lambda cluster: cluster.now > 500"
+    )
 
 
 def make_config(
@@ -104,7 +129,7 @@ def make_config(
     config["initial_leader"] = initial_leader
     if isinstance(actions, (Mapping, str)) or not isinstance(actions, Iterable):
         raise ValueError(
-            f"actions={actions!r}: must be a list of actions such as el.actions.crash(1)"
+            f"actions={actions!r}: must be a list of actions such as [el.actions.crash(1)]"
         )
     config["actions"] = [_checked_action(action) for action in actions]
     config["one_leader_at_a_time"] = one_leader_at_a_time
@@ -194,10 +219,15 @@ class Cluster(Interventions, _core.Cluster):
         elif resource is not None:
             raise ValueError(f"resource={resource!r}: needs one of the engine's protocols")
         self._start(protocol, config, record)
+        for action in config["actions"]:
+            for surprise in surprises(self, action, now=False):
+                warn_direct_caller(surprise)
 
     def _start(
         self, protocol: Protocol | UserProtocol, config: dict[str, Any], record: bool
     ) -> None:
+        if hasattr(type(protocol), "make") and not isinstance(protocol, UserProtocol):
+            raise ValueError("protocol: is a preset; its make(nodes=3) returns a protocol")
         if isinstance(protocol, Protocol):
             # Copy the protocol, so that later changes to the caller's object do not affect this
             # cluster.
@@ -265,7 +295,7 @@ class Cluster(Interventions, _core.Cluster):
         if callable(until):
             condition = until
             whole_number("max_events", max_events, 0)
-            if condition(self):
+            if _holds(condition, self):
                 return True
             return self._run(end, max_events, stop, lambda _: bool(condition(self)))
         if isinstance(until, Mapping):
@@ -276,6 +306,11 @@ class Cluster(Interventions, _core.Cluster):
             return self._run(end, max_events, stop, None, dict(until))
         if until is None:
             return self._run(end, max_events, stop, None)
+        if isinstance(until, (bool, str)):
+            raise ValueError(
+                f"until={until!r}: must be a time in ms, a dict of `when` arguments, or a function "
+                "such as lambda cluster: cluster.now > 500; see also run_until_leader"
+            )
         if end is not None:
             raise ValueError(
                 f"within_ms={within_ms!r}: allowed only with a condition, but until={until!r} is "
@@ -283,9 +318,17 @@ class Cluster(Interventions, _core.Cluster):
             )
         if milliseconds("until", until) < self.now:
             raise ValueError(
-                f"until={until!r}: must not be in the past; the time is now {self.now} ms"
+                f"until={until!r}: must not be in the past; the time is now {self.now} ms. "
+                f"run_for({until!r}) runs that much longer"
             )
-        return self._run(until, max_events, stop, None)
+        before = self.now, self.event_count
+        stopped = self._run(until, max_events, stop, None)
+        if not stopped and until and max_events and before == (self.now, self.event_count):
+            warn_direct_caller(
+                f"run had no effect: until={until!r} counts from the start, and the time is now "
+                f"{self.now:g} ms. run_for({until!r}) runs that much longer"
+            )
+        return stopped
 
     def run_for(
         self, ms: float, *, max_events: int = DEFAULT_MAX_EVENTS, stop: str = "never"
@@ -312,12 +355,19 @@ class Cluster(Interventions, _core.Cluster):
                 self._notify(event)
                 return inner(event) if inner is not None else False
 
+        before = self.event_count
         try:
-            return self._run_engine(
+            stopped = self._run_engine(
                 until_ms, max_events, stop, watch, self._in_python, condition, new_leader
             )
         finally:
             self._last_action = None
+        if not stopped and self.event_count - before >= max_events == DEFAULT_MAX_EVENTS:
+            warn_direct_caller(
+                f"the run ended at {self.now:g} ms, because it reached the default of "
+                f"max_events={max_events:,}; give an earlier time or a higher limit"
+            )
+        return stopped
 
     def settle(self, *, max_events: int = 100_000) -> int:
         """Delivers all messages in flight, and all replies to them, without advancing time.
@@ -368,17 +418,16 @@ class Cluster(Interventions, _core.Cluster):
             `NoLeader` counts as false in an ``if`` statement.
 
         Warns:
-            UserWarning: It returns at once, with a leader that is cut off from its quorum or its
+            UsageWarning: It returns at once, with a leader that is cut off from its quorum or its
                 service. ``within_ms=0`` asks for the current leader, and never warns.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
         before = self.event_count
         if self._run(end_of_span("within_ms", within_ms, self.now), max_events, stop, None):
             if self.event_count == before and within_ms and self._explain()[0] == "cut_off":
-                warnings.warn(
+                warn_direct_caller(
                     f"run_until_leader returned at once: {self.explain()}. To wait for its "
-                    "successor, use run_until_new_leader",
-                    stacklevel=user_stacklevel(),
+                    "successor, use run_until_new_leader"
                 )
             return self._as_leader(self.leader)
         ran_out = self.event_count - before >= max_events
@@ -536,6 +585,9 @@ class Cluster(Interventions, _core.Cluster):
     def act(self, action: Mapping[str, Any]) -> Event:
         """Performs an action now. It counts as an event and appears in the trace.
 
+        An action without effect, such as the crash of a node that is down, issues a
+        ``UsageWarning``. Scheduled actions do not warn; `fault_report` counts them.
+
         Args:
             action: An action such as ``el.actions.crash(3)``; see `electionlab.actions`.
 
@@ -543,8 +595,15 @@ class Cluster(Interventions, _core.Cluster):
             ValueError: The action is unknown or out of range, or its message or timer does not
                 exist. The cluster is left unchanged.
         """
-        event = _core.Cluster.act(self, _checked_action(action))
+        action = _checked_action(action)
+        before = self._actions_without_effect()
+        event = _core.Cluster.act(self, action)
         self._last_action = self.event_count
+        if self._actions_without_effect() > before:
+            why = why_no_effect(self, action, event)
+            warn_direct_caller(f"{action['action']} had no effect: {why}")
+        for surprise in surprises(self, action, now=True):
+            warn_direct_caller(surprise)
         if self._observers:
             self._notify(event)
         return event
@@ -579,7 +638,12 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run has fewer events, or it is not recorded.
         """
-        self.seek(self.event_count - whole_number("events", events, 0, self.event_count))
+        if whole_number("events", events, 0) > self.event_count:
+            raise ValueError(
+                f"events={events!r}: must be at most the {self.event_count} events that have "
+                "happened; seek(0) goes to the start"
+            )
+        self.seek(self.event_count - events)
 
     def seek(self, event: SupportsInt | SupportsIndex) -> None:
         """Moves the cluster backwards or forwards to the state right after the given event.
@@ -865,6 +929,23 @@ class Cluster(Interventions, _core.Cluster):
         for observer in list(self._observers):
             observer(event)
 
+    if not TYPE_CHECKING:
+
+        def __getitem__(self, key: Any) -> None:
+            raise TypeError("a Cluster is no collection; cluster.nodes maps labels to nodes")
+
+        def __setattr__(self, name: str, value: Any) -> None:
+            # A subclass may keep its own attributes under these names.
+            if name in _FIXED and type(self) is Cluster and "_observers" in vars(self):
+                raise AttributeError(f"{name} cannot be assigned; use {_FIXED[name]}")
+            super().__setattr__(name, value)
+
+    def _elsewhere(self) -> dict[str, str]:
+        metrics = self.metrics if "seed" in vars(self) else ()  # none before __init__
+        return {name: f'metrics["{name}"]' for name in metrics} | {
+            name: f"trace.{name}" for name in dir(Trace) if not name.startswith("_")
+        }
+
     def __repr__(self) -> str:
         leader = f"leader={self.leader!r}" if self.leader is not None else "no leader"
         return (
@@ -933,5 +1014,9 @@ class Cluster(Interventions, _core.Cluster):
 
         return plot.plot_logs(self, ax=ax, **options)
 
+
+suggest_attributes(PendingEvent)
+for _cls, _name in ((Metrics, "metrics"), (Nodes, "nodes"), (Trace, "trace")):
+    refuse_calls(_cls, _name)
 
 __all__: Sequence[str] = ["Cluster", "Leader", "Metrics", "NoLeader", "Node", "make_config"]

@@ -66,7 +66,11 @@ class Interventions:
     when = _as_method(actions.when)
 
     def partition(self, *groups: actions.NodesLike) -> Event:
-        """Cuts every link between different groups. A node that is in no group keeps its links."""
+        """Cuts every link between different groups. Earlier cuts stay until `heal`.
+
+        A member that is in no group keeps its links, and a ``UsageWarning`` says so. For a partial
+        partition, use `cut`.
+        """
         if not groups:
             raise ValueError("groups=(): must be two or more groups with nodes in each")
         return self.act(actions.partition(*groups))

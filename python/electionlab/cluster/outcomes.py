@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
 from electionlab._core import Event
+from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.validation import Named, meant
@@ -19,10 +20,11 @@ _EPOCH_WORDS = ("term", "ballot", "view", "group", "lease")
 def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str] = ()) -> Exception:
     """Builds the error for an unknown attribute of a `Leader`, a `Node` or an `Event`."""
     start = f"{type(owner).__name__} has no attribute {name!r}"
+    if name.startswith("_"):
+        return AttributeError(start)  # dir() itself asks for such names
     if name in _EPOCH_WORDS:
         return AttributeError(f"{start}: this protocol has no {name}s; use .{epoch_word}")
-    known = dict.fromkeys(n for n in (*dir(owner), epoch_word, *more) if not n.startswith("_"))
-    return AttributeError(f"{start}: {meant(name, known, 'it has')}")
+    return no_attribute(type(owner).__name__, name, (*dir(owner), epoch_word, *more))
 
 
 def _event_attribute(event: Event, name: str) -> int:
@@ -179,6 +181,8 @@ class Node:
 
     def __getitem__(self, field: str) -> Any:
         fields = self._fields()
+        if field not in fields and field in vars(self):
+            return vars(self)[field]  # as for a node in the checker, which is a dict
         if field not in fields:
             raise KeyError(f"{field!r}: {meant(field, fields, 'this node has')}")
         return fields[field]

@@ -38,6 +38,11 @@ def plain(value: Any) -> Any:
     return value
 
 
+def _repr_without_none(settings: Any) -> str:
+    given = (f"{name}={value!r}" for name, value in vars(settings).items() if value is not None)
+    return f"{type(settings).__name__}({', '.join(given)})"
+
+
 # --- work ----------------------------------------------------------------------------------------
 
 
@@ -83,7 +88,7 @@ class Resource:
 
 
 @explained
-@dataclasses.dataclass(frozen=True, kw_only=True)
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Link:
     """Settings for one direction of a link. A field that is None keeps the network's setting.
 
@@ -116,6 +121,8 @@ class Link:
     def __post_init__(self) -> None:
         _core.check_link(plain(self))
 
+    __repr__ = _repr_without_none
+
 
 #: The sender or receiver in a key of `Network.links`. It is a node's label, a service name, or a
 #: tuple of these.
@@ -123,7 +130,7 @@ LinkEnd = int | str | tuple[int | str, ...]
 
 
 @explained
-@dataclasses.dataclass(frozen=True, kw_only=True)
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Network(Link):
     """The `Link` settings for a whole cluster, with optional overrides for individual links.
 
@@ -167,7 +174,7 @@ class Network(Link):
 
 
 @explained
-@dataclasses.dataclass(frozen=True, kw_only=True)
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Machine:
     """The machine that a node runs on. A field that is None keeps its default.
 
@@ -202,3 +209,5 @@ class Machine:
 
     def __post_init__(self) -> None:
         _core.check_machine(plain(self))
+
+    __repr__ = _repr_without_none

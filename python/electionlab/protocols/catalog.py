@@ -23,13 +23,16 @@ from electionlab._util.labels import (
     read_nodes,
     ring_order,
 )
-from electionlab._util.validation import no_such, path_of, user_stacklevel
+from electionlab._util.validation import UsageWarning, no_such, path_of, user_stacklevel
 from electionlab.model.network import Resource, plain
 from electionlab.model.quorums import Quorum
 from electionlab.model.topology import Topology
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+# The options in which the position of an entry has a meaning.
+_ORDERED = ("order", "proposers", "logs", "terms", "priorities", "values", "histories")
 
 
 @explained
@@ -38,7 +41,7 @@ class Protocol:
 
     An instance holds the members and the validated options.
 
-    Issues a ``UserWarning`` if the heartbeat interval is not shorter than the followers' timeout.
+    Issues a ``UsageWarning`` if the heartbeat interval is not shorter than the followers' timeout.
 
     Attributes:
         name: Its name in the catalogue, such as ``"raft"``.
@@ -73,9 +76,28 @@ class Protocol:
             members = read_nodes(order, limit)
         self.nodes_as_given = members
         self.nodes = members if isinstance(members, int) else len(members)
+        self._refuse_misplaced(options)
         self.options = self._checked(given_options(options))
         for warning in _core.option_warnings(self.engine_name, self.nodes, self._with_ids()):
-            warnings.warn(warning, stacklevel=user_stacklevel())
+            warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
+
+    def _refuse_misplaced(self, options: Mapping[str, Any]) -> None:
+        """Refuses an argument of `Cluster`, and a set where the order matters."""
+        known = {option["name"] for option in self.about.get("options", ())}
+        for name, value in options.items():
+            if name in ("seed", "network", "initial_leader", "actions") and name not in known:
+                raise ValueError(f"{name}={value!r}: belongs to Cluster(protocol, {name}=...)")
+            if name in _ORDERED and isinstance(value, (set, frozenset)):
+                raise ValueError(f"{name}={value!r}: must be a list, because a set has no order")
+
+    if not TYPE_CHECKING:
+
+        def __setattr__(self, name: str, value: Any) -> None:
+            if name in vars(self).get("options", ()):
+                raise AttributeError(
+                    f"{name} cannot be assigned; replace({name}={value!r}) returns a changed copy"
+                )
+            super().__setattr__(name, value)
 
     def _arranged_as(self, graph: Any, options: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
         """Returns the order of the nodes and the options that make the protocol run on a graph."""
@@ -150,6 +172,12 @@ class Protocol:
             if value != defaults[name]
         )
         return f"{type(self).__name__}(nodes={self.nodes_as_given}{given})"
+
+    def _elsewhere(self) -> dict[str, str]:
+        of_cluster = ("run", "run_for", "run_until_leader", "step", "leader", "crash", "trace")
+        return {name: f"Cluster(protocol).{name}" for name in of_cluster} | {
+            name: f'options["{name}"]' for name in vars(self).get("options", ())
+        }
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Protocol):

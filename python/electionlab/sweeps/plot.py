@@ -42,7 +42,7 @@ Formula = str | Callable[[Mapping[str, Any]], float]
 def _check_measure(result: Sweep, measure: str) -> None:
     if measure not in result.measures:
         raise no_such("measure", measure, result.measures)
-    if not len(result):
+    if not any(result.trials):
         raise ValueError("the sweep has no trials")
 
 

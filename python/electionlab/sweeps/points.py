@@ -195,6 +195,9 @@ def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) ->
         raise ValueError(f"protocol={given!r}: must be a protocol, or the name of one")
     known = [option["name"] for option in about["options"]]
     for name in options:
+        for prefix, settings in (("network", Network), ("machine", Machine)):
+            if name not in known and name in (f.name for f in dataclasses.fields(settings)):
+                raise ValueError(f"{name}: belongs to the {prefix}, so write '{prefix}.{name}'")
         if name not in known:
             raise ValueError(
                 f"{name}: {meant(name, known, 'must be an option, one of')}; or nodes, protocol, "

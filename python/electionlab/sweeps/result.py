@@ -6,8 +6,9 @@ import dataclasses
 import hashlib
 import itertools
 import json
+import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, cast, overload
 
 import numpy as np
 import numpy.typing as npt
@@ -16,7 +17,7 @@ from electionlab._core import __version__, trial_measures
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import no_such, path_of, whole_number
+from electionlab._util.validation import no_such, path_of, warn_direct_caller, whole_number
 from electionlab.sweeps.chunks import FLAGS
 from electionlab.sweeps.estimates import Estimate, Statistic, estimate, split_unit, summary
 from electionlab.sweeps.points import Point, canonical_json, plain_value, shown
@@ -113,13 +114,17 @@ class Sweep:
         return tuple(sum(len(t["measured"]) for _, t in each) for each in self._chunks)
 
     def __len__(self) -> int:
-        return sum(self.trials)
+        """The number of points, as in a loop. ``sum(result.trials)`` is the number of trials."""
+        return len(self.points)
 
     def __repr__(self) -> str:
         count = f"{len(self.points)} point" + ("s" if len(self.points) != 1 else "")
         over = f" over {', '.join(self.parameters)}" if self.parameters else ""
         ended = "; interrupted" if self.interrupted else ""
-        return f"Sweep({count}{over}; {len(self):,} trials; seed={self.seed}{ended})"
+        return f"Sweep({count}{over}; {sum(self.trials):,} trials; seed={self.seed}{ended})"
+
+    def _elsewhere(self) -> dict[str, str]:
+        return {name: f'column("{name}")' for name in self.measures}
 
     def _repr_html_(self) -> str:
         return str(self.to_frame().to_html(index=False, float_format=lambda v: f"{v:,.4g}"))
@@ -127,8 +132,18 @@ class Sweep:
     def __iter__(self) -> Iterator[Sweep]:
         return (self[number] for number in range(len(self.points)))
 
-    def __getitem__(self, number: int) -> Sweep:
-        """Returns a `Sweep` with only the trials of ``points[number]``. No data is copied."""
+    @overload
+    def __getitem__(self, number: int) -> Sweep: ...
+    @overload
+    def __getitem__(self, number: str) -> Array: ...
+    def __getitem__(self, number: int | str) -> Sweep | Array:
+        """Returns a `Sweep` with only the trials of ``points[number]``. No data is copied.
+
+        With the name of a measure, it returns that `column` of a sweep that has one point.
+        """
+        if isinstance(number, str):
+            self.column(number)
+            return self.column(number, point=self._one_point(None))
         if not isinstance(number, (int, np.integer)) or not (
             -len(self.points) <= number < len(self.points)
         ):
@@ -172,7 +187,8 @@ class Sweep:
             if all(plain_value(point.values[n]) == plain_value(v) for n, v in wanted.items())
         ]
         if not found:
-            raise ValueError(f"{wanted!r}: no point has these values")
+            had = {n: list(dict.fromkeys(shown(p.values[n]) for p in self.points)) for n in wanted}
+            raise ValueError(f"{wanted!r}: no point has these values; the points have {had}")
         return dataclasses.replace(
             self,
             points=tuple(self.points[k] for k in found),
@@ -243,7 +259,7 @@ class Sweep:
     # --- statistics -------------------------------------------------------------------------------
 
     def estimate(
-        self, measure: str, statistic: Statistic = "median", *, point: int = 0
+        self, measure: str, statistic: Statistic = "median", *, point: int | None = None
     ) -> Estimate:
         """Estimates a statistic and its 95% confidence interval for one parameter combination.
 
@@ -254,14 +270,50 @@ class Sweep:
                 slowest. "share" is the fraction of trials above 0, with Wilson's interval. "mean"
                 uses Student's t and a function uses the bootstrap; both ignore trials without a
                 value.
-            point: The index of the point.
+            point: The index of the point. It is needed if there are several.
+
+        Returns:
+            The estimate. If too many trials ended without a value, it is NaN, and a
+            ``UsageWarning`` says how many.
 
         Raises:
             ValueError: There is no such measure, statistic or point.
         """
-        if not 0 <= point < len(self.points):
-            raise ValueError(f"point={point!r}: must be from 0 to {len(self.points) - 1}")
-        return estimate(self.column(measure, point=point, measured=True), statistic, seed=self.seed)
+        self.column(measure)
+        point = self._one_point(point)
+        values = self.column(measure, point=point, measured=True)
+        figure = estimate(values, statistic, seed=self.seed)
+        if math.isnan(figure.value):
+            self._warn_unknown(measure, point)
+        return figure
+
+    def _one_point(self, point: int | None) -> int:
+        """Validates the index of a point. It may be None only if there is no choice."""
+        if point is None and len(self.points) > 1:
+            raise ValueError(
+                f"point: the sweep has {len(self.points)} points over "
+                f"{', '.join(self.parameters)}; choose one with at() or by its index, or use "
+                "estimates() for all"
+            )
+        return whole_number("point", 0 if point is None else point, 0, len(self.points) - 1)
+
+    def _warn_unknown(self, measure: str, point: int) -> None:
+        """Says why a statistic of a measure is NaN."""
+        values = self.points[point].values
+        where = "".join(f" at {name}={value!r}" for name, value in values.items())
+        column = self.column(measure, point=point).astype(np.float64)
+        measured = self.column("measured", point=point) == 1
+        unfinished = np.count_nonzero(np.isnan(column[measured]))
+        why = (
+            f"{unfinished:,} of {column.size:,} trials ended before that happened; the "
+            "experiment's horizon_ms limits them"
+            if unfinished
+            else f"none of the {column.size:,} trials measured anything"
+        )
+        for name, value in values.items():
+            if name == "election_timeout_ms" and isinstance(value, (int, float)):
+                why += ". A single number is a fixed timeout; sweep ranges as [(150, 300), ...]"
+        warn_direct_caller(f"{measure} is unknown{where}: {why}")
 
     def estimates(self, measure: str, statistic: Statistic = "median") -> pd.DataFrame:
         """Returns a DataFrame that gives the statistic for each combination of swept values.
@@ -287,13 +339,14 @@ class Sweep:
             )
         return pd.concat([self._swept(), pd.DataFrame(lines)], axis=1)
 
-    def ecdf(self, measure: str, *, point: int = 0) -> tuple[Array, Array]:
+    def ecdf(self, measure: str, *, point: int | None = None) -> tuple[Array, Array]:
         """Returns a measure's empirical distribution function for one parameter combination.
 
         Returns:
             The distinct values in ascending order, and the fraction of trials at or below each. The
             last fraction is below 1 if some trials have no value.
         """
+        point = self._one_point(point)
         values = self.column(measure, point=point, measured=True).astype(np.float64)
         known = values[~np.isnan(values)]
         x, counts = np.unique(known, return_counts=True)
@@ -362,7 +415,10 @@ class Sweep:
             line: dict[str, Any] = {"trials": trials}
             for name in names:
                 values = self.column(name, point=number, measured=name not in FLAGS)
-                line.update(summary(name, values, every=every))
+                figures = summary(name, values, every=every)
+                if not every and math.isnan(next(iter(figures.values()))):
+                    self._warn_unknown(name, number)
+                line.update(figures)
             lines.append(line)
         frame = pd.concat([swept, pd.DataFrame(lines)], axis=1)
         if every:

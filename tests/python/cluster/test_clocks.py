@@ -37,6 +37,7 @@ def test_the_documented_table_of_clocks_matches_the_engine() -> None:
 
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str) -> None:
     def trace_of(protocol: el.protocols.Protocol, step_ms: float, monotonic: bool) -> list[Any]:
         machine = el.Machine(monotonic_clock=monotonic)

@@ -429,7 +429,7 @@ def test_numpy_numbers_are_accepted() -> None:
     for one, kind in ((cluster, np.int64), (twin, int)):
         one.run_for(np.float32(100) if kind is np.int64 else 100)
         one.crash(kind(2))
-        one.partition({kind(1)}, np.array([3, 4]) if kind is np.int64 else [3, 4])
+        one.partition({kind(1), 2, 5}, np.array([3, 4]) if kind is np.int64 else [3, 4])
         one.cut(kind(5), kind(1))
         one.run(max_events=kind(30))
         one.undo(kind(3))

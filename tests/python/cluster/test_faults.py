@@ -75,7 +75,8 @@ def test_pause_holds_events_until_resume() -> None:
 
 def test_partition_cuts_between_groups_only() -> None:
     cluster = settled(el.Raft(5))
-    cluster.partition({1, 2}, [3, 4])
+    with pytest.warns(el.types.UsageWarning):
+        cluster.partition({1, 2}, [3, 4])
     cut = {(a, b) for a in range(1, 6) for b in range(1, 6) if cluster.is_cut(a, b)}
     assert cut == {(a, b) for a in (1, 2) for b in (3, 4)} | {
         (a, b) for a in (3, 4) for b in (1, 2)
@@ -429,7 +430,8 @@ def test_targets_can_be_named_by_role() -> None:
     assert cluster.restart("random").role != "down"
     for node in (1, 2, 3):
         cluster.crash(node)
-    event = cluster.crash("leader")
+    with pytest.warns(el.types.UsageWarning):
+        event = cluster.crash("leader")
     assert event.node == 0
     assert cluster.fault_report["actions"]["crash"]["asked"] == 5
     assert took(cluster, "crash") == 4

@@ -22,6 +22,7 @@ PAGE = (ROOT / "docs/guides/stepping.md").read_text(encoding="utf-8")
 LINES = re.findall(r"^\| .* \| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_the_documented_python_and_scenario_examples_agree() -> None:
     assert len(LINES) >= 15
     cluster = el.Cluster(el.Raft(3), seed=1)

@@ -16,6 +16,9 @@ import electionlab as el
 from tests.python.cluster.random_actions import some_action
 from tests.support import ENGINE, messages_in_flight, settled, whole_state
 
+# Some of the random actions have no effect.
+pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+
 NETWORKS = [
     el.Network(),
     el.Network(loss_probability=0.1, duplicate_probability=0.1),

@@ -120,6 +120,7 @@ def test_a_restart_with_a_lost_disk_resets_a_python_protocols_disk() -> None:
 
 
 @pytest.mark.parametrize("make", [PythonBully, PythonRaft])
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_seek_fork_and_replay_work_for_a_python_protocol(make: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(make(3), seed=2, network=el.Network(loss_probability=0.1))
     states = [whole_state(cluster)]
@@ -366,7 +367,8 @@ def test_a_command_reaches_its_handler_and_is_replayed(tmp_path: Path) -> None:
     again = el.Cluster.load(tmp_path / "run.jsonl", protocol=Register(3))
     assert whole_state(again) == whole_state(cluster)
     cluster.crash(1)
-    cluster.command(1, "Forget")
+    with pytest.warns(el.types.UsageWarning):
+        cluster.command(1, "Forget")
     assert cluster.node(1)["value"] == [7, {"a": None}]
 
 

@@ -183,6 +183,7 @@ def test_a_hole_in_multi_paxos_has_no_term_and_no_label() -> None:
 
 @each_protocol
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_logs_converge_after_faults_under_load(name: str, seed: int) -> None:
     draw, nodes = random.Random(seed), range(1, 4 + seed % 3)
     network = el.Network(one_way_delay_ms=(1, 20), loss_probability=0.05, duplicate_probability=0.1)

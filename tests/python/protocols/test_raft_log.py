@@ -29,6 +29,7 @@ def outcomes(cluster: el.Cluster) -> list[str]:
         (el.actions.command(1, "Resign"), ["unknown", "unknown", "not leader"]),
     ],
 )
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_every_request_has_an_outcome(then: el.actions.Action, expected: list[str]) -> None:
     cluster = warm(3)
     for node in (2, 1):

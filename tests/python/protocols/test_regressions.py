@@ -31,6 +31,7 @@ def test_check_quorum_deposes_an_isolated_leader_despite_commands(
 def test_transfers_to_a_dead_node_do_not_silence_a_leader() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
     cluster.crash(3)
+    cluster.settle()
     for _ in range(20):
         cluster.command(1, "Read")
         cluster.command(1, "TransferLeadership", to=3)

@@ -179,7 +179,7 @@ def test_interrupted_run_is_in_the_journal(tmp_path: Path, reference: tuple[byte
 
     first = run(save=path, progress=press)
     assert first.interrupted
-    assert 0 < len(first) == len(trials_in(path))
+    assert 0 < sum(first.trials) == len(trials_in(path))
     second = run(save=path, resume=True)
     assert (second.interrupted, second.digest) == (False, reference[1])
 

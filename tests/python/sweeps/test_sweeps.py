@@ -160,7 +160,7 @@ def test_every_kind_of_parameter_can_be_swept(over: dict[str, Any], changes: str
     result = raft(over, trials=3)
     definitions = [point.definition[changes] for point in result.points]
     assert all(a != b for a, b in itertools.pairwise(definitions))
-    assert len(result) == 3 * len(result.points)
+    assert sum(result.trials) == 3 * len(result.points)
 
 
 def test_fault_plans_of_a_function_are_swept_by_its_parameters() -> None:
@@ -553,7 +553,7 @@ def test_ctrl_c_returns_the_finished_trials(nodes: int) -> None:
     )
     assert result.interrupted
     assert len(reported) == 1  # the sweep did not go on to another round
-    assert reported[0] <= len(result) < 50_000_000
+    assert reported[0] <= sum(result.trials) < 50_000_000
     trial = int(result.column("trial")[-1])
     one = el.sweep(
         el.Raft(nodes=nodes), experiment=CRASH, trials=1, first_trial=trial, seed=1, threads=1

@@ -63,7 +63,8 @@ def test_rows_of_actions_and_violations_have_structured_fields() -> None:
     cluster = settled(el.Bully(3), one_leader_at_a_time=True)
     cluster.partition([1, 2], [3])
     cluster.run_for(1000)
-    cluster.crash("leader", lose_disk=True)
+    with pytest.warns(el.types.UsageWarning):
+        cluster.crash("leader", lose_disk=True)
     partition, crash = rows(cluster.trace, kind="action")
     assert partition["fields"] == {"groups": [[1, 2], [3]]}
     assert (crash["note"], crash["fields"]) == ("targets_leader", {"lose_disk": True})

@@ -20,6 +20,9 @@ import electionlab as el
 from tests.python.cluster.random_actions import some_action
 from tests.support import ENGINE, ROOT, rows, settled, whole_state
 
+# Some of the random actions have no effect.
+pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+
 SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))
 
 

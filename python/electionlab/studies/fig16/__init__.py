@@ -276,7 +276,7 @@ def run(
         measures=["agreed_ms"], trials=trials, seed=seed, threads=threads, progress=progress,
     )  # fmt: skip
     times = {curve: point.column("agreed_ms") for curve, point in zip(ranges, found, strict=True)
-             if len(point)}  # fmt: skip
+             if any(point.trials)}  # fmt: skip
     return Fig16(seed, model, times, found)
 
 

@@ -1,0 +1,95 @@
+"""Explains why an action that was performed by hand did not do what its caller expects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from electionlab._core import Cluster, Event
+
+_TARGETS = ("leader", "follower", "random", "trigger")
+
+
+def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> str:
+    """Says why an action has just had no effect, and what to do instead."""
+    kind, target = action["action"], action.get("node")
+    if kind in ("restart", "resume") and target in ("leader", "follower"):
+        fault = "crash" if kind == "restart" else "pause"
+        return (
+            f"{target!r} means a node that is running now. Keep the node that you {fault}, as in "
+            f"node = cluster.{fault}({target!r}).node, and {kind} that node"
+        )
+    if kind in ("cut", "heal", "partition", "isolate"):
+        return _why_no_link_changed(action)
+    if target in _TARGETS and event.node is None:
+        if target == "leader":
+            return "no node leads now; call run_until_leader() first"
+        if kind in ("restart", "resume"):
+            return f"no node is {'down' if kind == 'restart' else 'paused'}"
+        return "no such node is running; nodes start with the first events, so call settle() first"
+    if kind in ("crash", "restart", "pause", "resume", "command"):
+        role = cluster.view(event.node)[0]
+        state = {
+            "down": "is down; restart() brings it back, or settle() if it has not started yet",
+            "paused": "is paused; resume() lets it go on",
+        }.get(role, f"is running; {'pause' if kind == 'resume' else 'crash'}() it first")
+        return f"node {event.node} {state}"
+    if kind in ("delay", "tick"):
+        return "the time must be above 0 ms"
+    if kind == "send":
+        return "a node cannot send to itself"
+    return "these settings already apply"
+
+
+def _why_no_link_changed(action: Mapping[str, Any]) -> str:
+    if action["action"] == "heal":
+        if "sender" not in action:
+            return "no link is cut. To bring back a node, use restart() or resume()"
+        return "these links are not cut in this direction; heal() without nodes restores all links"
+    if not any(action.get(key) for key in ("sender", "groups", "node")):
+        return "it names no nodes; only at_random chooses them itself"
+    return "there is no link between these nodes that is not cut already; heal() restores links"
+
+
+def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator[str]:
+    """Yields a warning for each part of a valid action that probably does not do what was meant.
+
+    Args:
+        cluster: The cluster, after the action.
+        action: The action.
+        now: False if the action is only being scheduled.
+    """
+    kind = action["action"]
+    if kind in ("at", "when"):
+        yield from surprises(cluster, action["do"], now=False)
+    elif kind == "crash" and action.get("lose_disk") and action.get("restart_after_ms") is None:
+        yield (
+            "lose_disk=True has no effect without restart_after_ms; use restart(node, "
+            "lose_disk=True)"
+        )
+    elif kind == "partition" and len(groups := action.get("groups") or ()) > 1:
+        groups = [group if isinstance(group, (list, tuple)) else [group] for group in groups]
+        named = [node for group in groups for node in group]
+        unnamed = set(cluster.protocol.labels).difference(named)
+        if now and "leader" in named:
+            unnamed.discard(cluster.leader)
+            named.remove("leader")
+        if len(unnamed) > sum(node in _TARGETS for node in named):
+            yield (
+                f"partition: the nodes {sorted(unnamed)} are in no group, so they keep their links "
+                "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
+                "partial partition"
+            )
+        sides = [[node for node in group if node not in _TARGETS] for group in groups]
+        if now and "leader" in {node for group in groups for node in group}:
+            sides = [[node for node in side if node != cluster.leader] for side in sides]
+        if now and any(_is_split(cluster, side) for side in sides):
+            yield (
+                "partition: links inside a group are still cut, because a partition adds to "
+                "earlier cuts; call heal() first"
+            )
+
+
+def _is_split(cluster: Cluster, nodes: list[Any]) -> bool:
+    return any(cluster.is_cut(nodes[0], other) for other in nodes[1:])
