@@ -229,7 +229,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("bool(checked())", UsageWarning, "proved violated"),
     ("checked().ok", AttributeError, "proved violated"),
     ("checked().trace", AttributeError, "counterexample"),
-    ("checked(lambda state: state.nodes[0].role != '')", AttributeError, '["role"]'),
+    ("checked(lambda state: state.nodes[0].role != '')", RuntimeError, '["role"]'),
 ]
 # fmt: on
 
