@@ -20,7 +20,7 @@ class RoleStyle:
     Attributes:
         colour: The fill colour of its bar or node.
         hatch: The hatch pattern of its bar.
-        marker: The shape of its node on the ring.
+        marker: The shape of its node in a plot of the cluster.
         height: The height of its bar on a lifeline, as a fraction of the lane.
         text: The colour of text on its bar or node.
     """

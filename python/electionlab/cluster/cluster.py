@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
     from electionlab.debugger.widget import Debugger
+    from electionlab.plot.sizes import Size
 
 #: The default limit on the number of events in a run.
 DEFAULT_MAX_EVENTS = 10_000_000
@@ -1002,17 +1003,26 @@ class Cluster(Interventions, _core.Cluster):
             self, positions=positions, height=height, bookmarks=bookmarks, view=view
         )
 
-    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.plot`."""
+    def plot(
+        self, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None
+    ) -> Axes:
+        """Draws the nodes with their links, roles, votes and messages; see `electionlab.plot`."""
         from electionlab import plot
 
-        return plot.plot_cluster(self, ax=ax, **options)
+        return plot.plot_cluster(self, ax=ax, legend=legend, size=size)
 
-    def plot_logs(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+    def plot_logs(
+        self,
+        *,
+        ax: Axes | None = None,
+        title: str | None = None,
+        legend: bool = True,
+        size: Size | None = None,
+    ) -> Axes:
         """Draws the members' logs as rows of coloured cells; see `electionlab.plot.plot_logs`."""
         from electionlab import plot
 
-        return plot.plot_logs(self, ax=ax, **options)
+        return plot.plot_logs(self, ax=ax, title=title, legend=legend, size=size)
 
 
 suggest_attributes(PendingEvent)

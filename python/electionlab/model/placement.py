@@ -63,8 +63,8 @@ def positions(topology: Topology, services: Sequence[Any] = ()) -> dict[Any, tup
     links = _links(topology, {node: at for at, node in enumerate(order)})
     around = {(at, at + 1) for at in range(count - 1)} | {(0, count - 1)}
     ring = links == around and len(topology.edges or ()) >= count
-    complete = topology.edges is None or 3 <= len(links) == math.comb(count, 2)
-    points = None if ring or complete else _shape(count, links)
+    uniform = not links or 3 <= len(links) == math.comb(count, 2)
+    points = None if ring or uniform else _shape(count, links)
     if points is None:
         inside = np.zeros((1, 2)) if extra == 1 else 0.4 * _circle(extra, shift=0.5)
         points = np.vstack([_circle(count), inside])

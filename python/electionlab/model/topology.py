@@ -47,11 +47,19 @@ class Topology:
         pairs = None if edges is None else tuple(_edge(edge, known) for edge in edges)
         vars(self).update(order=nodes, edges=pairs, directed=bool(directed))
 
-    def renamed(self, old: Iterable[Any], new: Iterable[Any]) -> Topology:
-        """Returns the same graph with ``new[i]`` in place of each node ``old[i]``."""
-        name = dict(zip(old, new, strict=False))
-        edges = None if self.edges is None else [(name[a], name[b]) for a, b in self.edges]
-        return Topology([name[node] for node in self.order], edges, self.directed)
+    def numbered(self, labels: Sequence[Any]) -> Topology:
+        """Returns the same graph with the number i in place of the node ``labels[i - 1]``.
+
+        Raises:
+            ValueError: ``labels`` are not the nodes of this topology.
+        """
+        ids = {label: node for node, label in enumerate(labels, 1)}
+        if ids.keys() != set(self.order):
+            raise ValueError(
+                f"topology.order={self.order!r}: must list the members, which are {list(labels)}"
+            )
+        edges = None if self.edges is None else [(ids[a], ids[b]) for a, b in self.edges]
+        return Topology([ids[node] for node in self.order], edges, self.directed)
 
 
 def _edge(edge: Any, known: set[Any]) -> tuple[Any, Any]:

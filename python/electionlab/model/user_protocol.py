@@ -516,13 +516,9 @@ class UserProtocol:
 
     def _topology(self) -> tuple[Any, ...]:
         """Returns the topology's order, edges and direction, with the engine's ids as nodes."""
-        topology, labels = self.topology, self.labels
-        if not isinstance(topology, Topology) or set(topology.order) != set(labels):
-            raise ValueError(
-                f"topology={topology!r}: must be an electionlab.protocols.Topology whose order "
-                f"lists all {self.nodes} members"
-            )
-        ids = topology.renamed(labels, range(1, self.nodes + 1))
+        if not isinstance(self.topology, Topology):
+            raise ValueError(f"topology={self.topology!r}: must be an el.protocols.Topology")
+        ids = self.topology.numbered(self.labels)
         return ids.order, ids.edges, ids.directed
 
     def _kind(self, name: str) -> int:

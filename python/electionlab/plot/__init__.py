@@ -12,10 +12,11 @@ from electionlab._util.optional import require
 require("matplotlib")
 
 from electionlab.plot.animation import animation_svg
+from electionlab.plot.cluster import plot_cluster
 from electionlab.plot.distributions import plot_ecdf
+from electionlab.plot.gif import save_gif
 from electionlab.plot.logs import plot_logs
 from electionlab.plot.notebook import cluster_html, trace_html
-from electionlab.plot.ring import plot_cluster
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.space_time import plot_space_time
 from electionlab.plot.svg_export import svg
@@ -28,6 +29,7 @@ __all__ = [
     "plot_logs",
     "plot_roles",
     "plot_space_time",
+    "save_gif",
     "svg",
     "trace_html",
 ]

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from electionlab._util.call_errors import explained
 from electionlab.plot import lanes, style
+from electionlab.plot.node_map import Link, NodeMap
 from electionlab.plot.titles import headline
 from electionlab.protocols.catalog import epoch_word
 from electionlab.traces import timeline
@@ -72,11 +73,11 @@ def animation_svg(
     kinds: Iterable[str] | None = None,
     max_messages: int = 1000,
 ) -> str:
-    """Returns an animated SVG with the nodes on a ring and their roles over time.
+    """Returns an animated SVG with the nodes, their links and their roles over time.
 
-    A node's colour and shape show its role, and its label shows its epoch (term). Small marks are
-    messages, and a lost message ends in a cross. The animation loops, and pauses while the mouse
-    pointer is over it.
+    A node's colour and shape show its role, and the text beside it shows its epoch (term). Small
+    marks are messages, and a lost message ends in a cross. The animation loops, and pauses while
+    the mouse pointer is over it.
 
     Args:
         trace: A run with at most 64 members and services.
@@ -92,39 +93,24 @@ def animation_svg(
     Raises:
         ValueError: An argument is out of range; the message names it.
     """
-    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
-        raise ValueError(f"seconds={seconds!r}: must be a number above 0")
-    if not 0 < seconds <= 3600:
-        raise ValueError(f"seconds={seconds!r}: must be above 0, and at most 3600")
-    if max_messages < 0:
-        raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
-    if trace.actors > MAX_NODES:
-        raise ValueError(
-            f"trace: has {trace.actors} members and services; must be at most {MAX_NODES}"
-        )
-    shown = lanes.make_lanes(trace, start_ms, end_ms, None)
-    wanted = timeline.chosen_kinds(trace, kinds)
+    shown, flights, note = animated_part(
+        trace, seconds, 3600, start_ms, end_ms, kinds, max_messages
+    )
     sheet = _Keyframes(shown.start_ms, shown.end_ms)
-    flights = [
-        f
-        for f in timeline.flights(trace)
-        if f.kind in wanted and f.end_ms > shown.start_ms and f.sent_ms < shown.end_ms
-    ]
-    places = _places(trace.nodes, trace.actors)
+    node_map = NodeMap.of(trace.topology, trace.labels, trace.nodes)
     message = headline(trace, shown.start_ms, shown.end_ms)
     parts = [
         _text(20, 34, message, size=min(20, 1550 / len(message)), weight="bold"),
         _text(_RIGHT, 62, lanes.describe(trace), size=14, anchor="end", colour=style.GREY),
-        *_links(places, trace.nodes),
-        *_cuts(shown, sheet),
-        *_messages(trace, flights[:max_messages], places, sheet),
-        *_nodes(shown, places, sheet),
+        *_links(node_map),
+        *_cuts(shown, node_map, sheet),
+        *_messages(trace, flights, _places(node_map), sheet),
+        *_nodes(shown, node_map, sheet),
         *_time_line(shown, sheet),
-        *_legend(trace, flights[:max_messages], shown),
+        *_legend(trace, flights, shown),
     ]
-    if len(flights) > max_messages:
-        said = f"only the first {max_messages:,} of {len(flights):,} messages are shown"
-        parts.append(_text(20, _HEIGHT - 14, said, size=14, colour=style.VERMILLION))
+    if note:
+        parts.append(_text(20, _HEIGHT - 14, note, size=14, colour=style.VERMILLION))
     title = html.escape(f"{message} ({lanes.describe(trace)})")
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH:g} {_HEIGHT:g}" '
@@ -141,6 +127,41 @@ def animation_svg(
         + "\n".join(parts)
         + "\n</svg>\n"
     )
+
+
+def animated_part(
+    trace: Trace,
+    seconds: float,
+    max_seconds: float,
+    start_ms: float | None,
+    end_ms: float | None,
+    kinds: Iterable[str] | None,
+    max_messages: int,
+) -> tuple[lanes.Lanes, list[Flight], str]:
+    """Validates the options of an animation.
+
+    Returns:
+        The time range, the messages to draw, and a note if there were too many to draw.
+    """
+    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
+        raise ValueError(f"seconds={seconds!r}: must be a number above 0")
+    if not 0 < seconds <= max_seconds:
+        raise ValueError(f"seconds={seconds!r}: must be above 0, and at most {max_seconds}")
+    if max_messages < 0:
+        raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
+    if trace.actors > MAX_NODES:
+        raise ValueError(
+            f"trace: has {trace.actors} members and services; must be at most {MAX_NODES}"
+        )
+    shown = lanes.make_lanes(trace, start_ms, end_ms, None)
+    wanted = timeline.chosen_kinds(trace, kinds)
+    flights = [
+        f
+        for f in timeline.flights(trace)
+        if f.kind in wanted and f.end_ms > shown.start_ms and f.sent_ms < shown.end_ms
+    ]
+    note = f"only the first {max_messages:,} of {len(flights):,} messages are shown"
+    return shown, flights[:max_messages], note if len(flights) > max_messages else ""
 
 
 # --- shapes ---------------------------------------------------------------------------------------
@@ -240,61 +261,62 @@ def _animated(name: str, still: float, kind: str = "a") -> str:
     return f' class="{kind}" style="animation-name:{name};opacity:{still:g}"'
 
 
-# --- the ring -------------------------------------------------------------------------------------
+# --- the cluster ----------------------------------------------------------------------------------
 
 
-def _places(members: int, actors: int) -> list[tuple[float, float]]:
-    """Returns each node's (x, y) position.
-
-    Members go clockwise around the ring, starting at the top. Services go inside the ring.
-    """
-
-    def around(count: int, share: float, shift: float) -> list[tuple[float, float]]:
-        angles = [2 * math.pi * (k + shift) / max(count, 1) for k in range(count)]
-        return [
-            (_CENTRE[0] + share * _RADIUS * math.sin(a), _CENTRE[1] - share * _RADIUS * math.cos(a))
-            for a in angles
-        ]
-
-    services = actors - members
-    inside = [_CENTRE] if services == 1 else around(services, 0.42, 0.5)
-    return around(members, 1.0, 0.0) + inside
+def _places(node_map: NodeMap) -> list[tuple[float, float]]:
+    """Returns each node's position in SVG coordinates, in which y points down."""
+    return [(_CENTRE[0] + _RADIUS * x, _CENTRE[1] - _RADIUS * y) for x, y in node_map.places]
 
 
-def _radius(count: int) -> float:
-    return max(9.0, min(27.0, 190.0 / max(count, 1)))
+def _radius(node_map: NodeMap) -> float:
+    return max(4.0, min(27.0, 0.75 * _RADIUS * node_map.node_diameter()))
 
 
-def _links(places: Sequence[tuple[float, float]], members: int) -> list[str]:
-    if members > 12:
-        x, y = _CENTRE
-        return [f'<circle cx="{x:g}" cy="{y:g}" r="{_RADIUS:g}" fill="none" stroke="#DDDDDD"/>']
-    pairs = [(a, b) for i, a in enumerate(places) for b in places[i + 1 :]]
-    drawn = "".join(
-        f"M{_number(a[0])} {_number(a[1])}L{_number(b[0])} {_number(b[1])}" for a, b in pairs
-    )
-    return [f'<path d="{drawn}" stroke="#DDDDDD" fill="none"/>']
+def _lines(node_map: NodeMap, links: Iterable[Link], more: str) -> str:
+    places = [f"{_number(x)} {_number(y)}" for x, y in _places(node_map)]
+    drawn = "".join(f"M{places[a - 1]}L{places[b - 1]}" for a, b in links)
+    return f'<path d="{drawn}" fill="none"{more}/>'
 
 
-def _cuts(shown: lanes.Lanes, sheet: _Keyframes) -> list[str]:
-    """Returns SVG labels that name the cut links. A label is visible while its links are cut."""
+def _links(node_map: NodeMap) -> list[str]:
+    faint = f' stroke="{style.LIGHT}"'
+    own = faint if node_map.topology.edges is None else f' stroke="{style.LINK}" stroke-width="2"'
+    found = [_lines(node_map, node_map.service_links, faint)] if node_map.service_links else []
+    found.append(_lines(node_map, node_map.links, f' class="links"{own}'))
+    spots, radius = [complex(*place) for place in _places(node_map)], _radius(node_map)
+    for a, b in node_map.links if node_map.topology.directed else ():
+        along = (spots[b - 1] - spots[a - 1]) / (abs(spots[b - 1] - spots[a - 1]) or 1.0)
+        corners = (spots[b - 1] - along * radius * k for k in (1.1, 1.6 + 0.2j, 1.6 - 0.2j))
+        points = " ".join(f"{_number(corner.real)},{_number(corner.imag)}" for corner in corners)
+        found.append(f'<polygon points="{points}" fill="{style.LINK}"/>')
+    return found
+
+
+def _cuts(shown: lanes.Lanes, node_map: NodeMap, sheet: _Keyframes) -> list[str]:
+    """Returns dashed lines and labels for the cut links, each visible while its links are cut."""
     found = []
     for span in timeline.cut_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
         if seen is None:
             continue
-        words = timeline.describe_cut(span.links, shown.trace.nodes)
+        words = timeline.describe_cut(span.links, node_map.labels, node_map.members)
         still = 1.0 if seen[1] >= shown.end_ms else 0.0
         more = _animated(sheet.seen([seen]), still)
-        found.append(_text(20, 62, words, size=15, colour=style.VERMILLION, more=more))
+        size = min(15, 1100 / len(words))
+        found.append(_text(20, 62, words, size=size, colour=style.VERMILLION, more=more))
+        cut = {(min(link), max(link)) for link in node_map.drawn_cuts(span.links)}
+        if node_map.links:
+            dashed = f' stroke="{style.VERMILLION}" stroke-width="2" stroke-dasharray="4 6"'
+            found.append(_lines(node_map, sorted(cut), dashed + more))
     return found
 
 
-def _nodes(
-    shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Keyframes
-) -> list[str]:
-    radius = _radius(len(places))
-    names = timeline.actor_names(shown.trace)
+def _nodes(shown: lanes.Lanes, node_map: NodeMap, sheet: _Keyframes) -> list[str]:
+    places, radius, members = _places(node_map), _radius(node_map), node_map.members
+    names = style.short_names(node_map.labels[:members])
+    size = min(max(9.0, 0.85 * radius), 1.75 * radius / max(map(style.bold_width, names)))
+    inside = size >= 9
     spans: dict[tuple[int, str], list[tuple[float, float]]] = {}
     last: dict[int, str] = {}
     for span in timeline.role_spans(shown.trace):
@@ -307,24 +329,30 @@ def _nodes(
         x, y = places[node - 1]
         still = 1.0 if last[node] == role else 0.0
         more = _animated(sheet.seen(seen_in), still)
-        label = str(node) if node <= shown.trace.nodes else ""
-        size = max(9.0, radius * 0.85)
-        number = _text(
-            x, y + size * 0.36, label, size=size, anchor="middle", weight="bold",
-            colour=style.ROLES[role].text,
+        label = _text(
+            x, y + size * 0.36, names[node - 1] if inside and node <= members else "", size=size,
+            anchor="middle", weight="bold", colour=style.ROLES[role].text,
         )  # fmt: skip
-        found.append(f"<g{more}>{_shape(role, x, y, radius)}{number}</g>")
-    for node in range(shown.trace.nodes + 1, len(places) + 1):
-        x, y = places[node - 1]
-        found.append(_text(x, y + radius * 1.25 + 15, names[node - 1], size=13, anchor="middle"))
-    return found + _epochs(shown, places, sheet, radius)
+        found.append(f"<g{more}>{_shape(role, x, y, radius)}{label}</g>")
+    services = timeline.actor_names(shown.trace)[members:]
+    for (x, y), name in zip(places[members:], services, strict=True):
+        found.append(_text(x, y + radius * 1.25 + 15, name, size=13, anchor="middle"))
+    # Texts go above or below a node, because the picture has little room at its sides.
+    sides = [-1 if up > 0.01 else 1 for _, up in node_map.text_directions()]
+    spots = [
+        (x, y + side * (radius * 1.2 + 10) + 5) for (x, y), side in zip(places, sides, strict=False)
+    ]
+    if not inside:
+        size = 13 if radius >= 14 else 9
+        for (x, y), name in zip(spots, names, strict=True):
+            found.append(_text(x, y, name, size=size, anchor="middle", weight="bold"))
+        spots = [(x, y + 16 * side) for (x, y), side in zip(spots, sides, strict=True)]
+    return found + (_epochs(shown, spots, sheet) if radius >= 14 else [])
 
 
 def _epochs(
-    shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Keyframes, radius: float
+    shown: lanes.Lanes, spots: Sequence[tuple[float, float]], sheet: _Keyframes
 ) -> list[str]:
-    if radius < 14:
-        return []
     word = epoch_word(shown.trace.protocol)
     changes: dict[int, list[tuple[float, int]]] = {}
     for node, at, epoch in timeline.epoch_changes(shown.trace):
@@ -332,9 +360,7 @@ def _epochs(
             changes.setdefault(node, []).append((at, epoch))
     found = []
     for node, steps in changes.items():
-        x, y = places[node - 1]
-        down = radius * 1.2 + 16
-        y = y + down if y >= _CENTRE[1] - 1 else y - down + 11
+        x, y = spots[node - 1]
         for place, (at, epoch) in enumerate(steps):
             end = steps[place + 1][0] if place + 1 < len(steps) else shown.end_ms
             seen = shown.clip(at, end)
@@ -363,7 +389,7 @@ def _messages(
     for f in flights:
         (x0, y0), (x1, y1) = places[f.sender - 1], places[f.receiver - 1]
         lost = f.fate not in ("delivered", "flying")
-        share = (0.5 if math.isnan(f.way) else f.way) if lost else 1.0
+        share = timeline.way_of(f)
         end_ms = f.sent_ms + share * (f.end_ms - f.sent_ms)
         x2, y2 = x0 + share * (x1 - x0), y0 + share * (y1 - y0)
         a, b = sheet.percent(f.sent_ms), sheet.percent(end_ms)
@@ -411,13 +437,15 @@ def _time_line(shown: lanes.Lanes, sheet: _Keyframes) -> list[str]:
         return _LEFT + (_RIGHT - _LEFT) * sheet.percent(at_ms) / 100
 
     def down(node: int) -> float:
-        return _TOP + high * (node - 0.5)
+        return _TOP + high * (shown.y(node) + 0.5)
 
     found = []
     size = min(15.0, high * 0.8)
+    members = style.short_names(shown.trace.labels[: shown.trace.nodes], longest=13)
+    size = min(size, 165 / max(map(len, members)))
     for number, name in enumerate(names, 1):
         said = (
-            str(number)
+            members[number - 1]
             if number <= shown.trace.nodes
             else style.plain(name if len(name) < 9 else name.split()[-1], longest=9)
         )

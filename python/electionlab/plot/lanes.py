@@ -17,6 +17,7 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 
+from electionlab.model.placement import reading_order
 from electionlab.plot import style
 from electionlab.plot.titles import headline
 from electionlab.protocols.catalog import epoch_word
@@ -33,7 +34,7 @@ class Lanes:
 
     Attributes:
         trace: The trace.
-        nodes: The nodes that are drawn, from top to bottom.
+        nodes: The ids of the nodes that are drawn, from top to bottom.
         start_ms: Left end of the time axis.
         end_ms: Right end of the time axis.
     """
@@ -81,7 +82,7 @@ def make_lanes(
     trace: Trace,
     start_ms: float | None,
     end_ms: float | None,
-    nodes: Iterable[int] | None,
+    nodes: Iterable[int | str] | None,
 ) -> Lanes:
     """Validates the time range and the nodes to draw, and returns them as `Lanes`.
 
@@ -95,13 +96,20 @@ def make_lanes(
             raise ValueError(f"{name}={value!r}: must be a time in ms, 0 or later")
     if end <= start:
         raise ValueError(f"end_ms={end!r}: must be later than start_ms={start!r}")
-    chosen = tuple(range(1, trace.actors + 1)) if nodes is None else tuple(nodes)
+    labels = trace.labels
+    if nodes is None:
+        members = reading_order(trace.topology.numbered(labels[: trace.nodes]))
+        return Lanes(trace, (*members, *range(trace.nodes + 1, trace.actors + 1)), start, end)
+    if isinstance(nodes, str):
+        raise ValueError(f"nodes={nodes!r}: must be a list of nodes, such as [{nodes!r}]")
+    chosen = list(nodes)
+    for node in chosen:
+        if node not in labels:
+            among = f"from 1 to {len(labels)}" if isinstance(labels, range) else f"of {labels}"
+            raise ValueError(f"nodes: {node!r} is not a node {among}")
     if not chosen or len(set(chosen)) < len(chosen):
         raise ValueError(f"nodes={nodes!r}: must be different nodes, at least one")
-    for node in chosen:
-        if node not in range(1, trace.actors + 1):
-            raise ValueError(f"nodes: {node!r} is not a node from 1 to {trace.actors}")
-    return Lanes(trace, chosen, start, end)
+    return Lanes(trace, tuple(labels.index(node) + 1 for node in chosen), start, end)
 
 
 def new_axes(ax: Axes | None, lanes: Lanes, lane_in: float) -> Axes:
@@ -112,12 +120,16 @@ def new_axes(ax: Axes | None, lanes: Lanes, lane_in: float) -> Axes:
 
 def draw_axes(ax: Axes, lanes: Lanes) -> None:
     """Draws the time axis and one labelled lane per node."""
-    names = timeline.actor_names(lanes.trace)
+    names, members = timeline.actor_names(lanes.trace), lanes.trace.nodes
     few_lanes = len(lanes.nodes) <= 16
+    names = [
+        *map(style.escaped, style.short_names(names[:members], longest=23)),
+        *(_label(name, lines=2 if few_lanes else 1) for name in names[members:]),
+    ]
     size = style.FONT_SIZE + 1 if few_lanes else style.FONT_SIZE - 1.5
     ax.set_yticks(
         range(len(lanes.nodes)),
-        labels=[_label(names[node - 1], lines=2 if few_lanes else 1) for node in lanes.nodes],
+        labels=[names[node - 1] for node in lanes.nodes],
         fontsize=size,
         parse_math=False,
     )
@@ -132,7 +144,7 @@ def draw_axes(ax: Axes, lanes: Lanes) -> None:
 
 
 def _label(name: str, lines: int) -> str:
-    """Returns the label for a node's lane. A long name is wrapped if ``lines`` is 2."""
+    """Returns the label for a service's lane. A long name is wrapped if ``lines`` is 2."""
     longest = 12
     if len(name) <= longest or lines == 1:
         return style.plain(name, longest=longest)
@@ -370,7 +382,7 @@ def _label_cut(
     Returns the leftmost x position, in typographic points, at which the next label may start.
     """
     left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
-    text = timeline.describe_cut(span.links, lanes.trace.nodes)
+    text = timeline.describe_cut(span.links, lanes.trace.labels, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):
         width = 0.52 * (style.FONT_SIZE - 0.5) * len(choice)
         fits = left + width <= (end if choice == text else right)

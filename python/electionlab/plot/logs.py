@@ -297,10 +297,10 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
     protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
     if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM * len(lanes.nodes):
         return []
-    if Cluster(protocol, seed=0, record=False).node(1).log is None:
+    if not Cluster(protocol, seed=0, record=False).logs:
         return []
     members, changes = _replay(lanes)
-    logs = {node.node: node.log or [] for node in members if node.node in lanes}
+    logs = {node: state.log or [] for node, state in enumerate(members, 1) if node in lanes}
     every = [*logs.values(), *(log for _, _, log in changes)]
     if not any(every):
         return []
@@ -314,10 +314,10 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
     style.write(ax, 0, 13, "final logs", transform=top, weight="bold")
     margin = Rectangle((0, 0), max(_width(columns), 105), 1, transform=top, visible=False)
     ax.add_artist(margin).set_gid(style.MARGIN)
-    for node, note in zip(members, _memberships(members), strict=True):
-        if node.node in lanes:
-            place = _anchor(ax, lanes.end_ms, lanes.y(node.node), 12, 0)
-            _draw_row(ax, place, logs[node.node], columns, _MEDIUM, f"log-{node.node}")
+    for node, note in enumerate(_memberships(members), 1):
+        if node in lanes:
+            place = _anchor(ax, lanes.end_ms, lanes.y(node), 12, 0)
+            _draw_row(ax, place, logs[node], columns, _MEDIUM, f"log-{members[node - 1].node}")
             style.write(ax, 1, -_MEDIUM / 2 - 10, note, transform=place, color=_NOTE, fontsize=7)
     _draw_changes(ax, lanes, changes)
     return _legend(every, epoch_word(lanes.trace.protocol))
@@ -337,7 +337,7 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
     """Replays the run to find out how the nodes' logs change in the visible time range.
 
     Returns two lists. The first holds the members' states at the end of the range. The second holds
-    a (node, time, log) tuple for each change of a log.
+    a (node id, time, log) tuple for each change of a log.
     """
     cluster, c = lanes.trace.replay(), lanes.trace.columns
     times = c["time_ns"] / 1e6
@@ -345,17 +345,18 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
         int(c["step"][times <= t].max(initial=0)) for t in (lanes.start_ms, lanes.end_ms)
     )
     cluster.seek(last)
-    members = list(cluster.nodes.values())[: lanes.trace.nodes]
+    labels = lanes.trace.labels
+    members = [cluster.node(label) for label in labels[: lanes.trace.nodes]]
     if last - first > _MAX_EVENTS or any(len(n.log or []) > _MAX_ENTRIES for n in members):
         return members, []
-    known: dict[int, Log] = {n.node: [] for n in members if n.node in lanes}
+    known: dict[int, Log] = {n: [] for n in range(1, len(members) + 1) if n in lanes}
     moments = {(first, node): lanes.start_ms for node in known}
     rows = (c["step"] > first) & (c["step"] <= last) & np.isin(c["node"], list(known))
     moments |= {(int(c["step"][i]), int(c["node"][i])): times[i] for i in np.flatnonzero(rows)}
     changes: list[tuple[int, float, Log]] = []
     for (event, node), at_ms in moments.items():
         cluster.seek(event)
-        state = cluster.node(node)
+        state = cluster.node(labels[node - 1])
         if state.role != "down" and state.log != known[node]:
             known[node] = state.log or []
             changes.append((node, at_ms, known[node]))

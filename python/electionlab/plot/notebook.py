@@ -6,7 +6,7 @@ import numpy as np
 
 from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster
-from electionlab.plot.ring import plot_cluster
+from electionlab.plot.cluster import plot_cluster
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.space_time import plot_space_time
 from electionlab.plot.svg_export import image_html
@@ -15,7 +15,7 @@ from electionlab.traces.trace import Trace
 _MAX_LANES = 16
 _MAX_MESSAGES = 250
 _MAX_VIEWS = 800
-_MAX_ON_RING = 64
+_MAX_NODES = 64
 
 
 @explained
@@ -54,12 +54,12 @@ def trace_html(trace: Trace) -> str:
 
 @explained
 def cluster_html(cluster: Cluster) -> str:
-    """Draws a cluster as a ring, for display in a notebook.
+    """Draws a cluster for display in a notebook.
 
     Returns:
         An HTML image, or "" if the cluster has too many nodes to draw.
     """
-    if cluster.actors > _MAX_ON_RING:
+    if cluster.actors > _MAX_NODES:
         return ""
     return image_html(
         lambda ax: plot_cluster(cluster, ax=ax), width_in=4.6, height_in=4.45, alt=f"{cluster!r}"

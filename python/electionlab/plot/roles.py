@@ -33,7 +33,7 @@ def plot_roles(
     ax: Axes | None = None,
     start_ms: float | None = None,
     end_ms: float | None = None,
-    nodes: Iterable[int] | None = None,
+    nodes: Iterable[int | str] | None = None,
     title: str | None = None,
     legend: bool = True,
     size: Size | None = None,
@@ -50,7 +50,8 @@ def plot_roles(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
         end_ms: The last time to show. By default, the end of the run.
-        nodes: The members and services to draw, from top to bottom. By default, all of them.
+        nodes: The members and services to draw, from top to bottom. By default, all of them, and
+            a ring or a line in its order.
         title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
 

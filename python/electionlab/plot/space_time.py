@@ -50,7 +50,7 @@ def plot_space_time(
     ax: Axes | None = None,
     start_ms: float | None = None,
     end_ms: float | None = None,
-    nodes: Iterable[int] | None = None,
+    nodes: Iterable[int | str] | None = None,
     kinds: Iterable[str] | None = None,
     max_messages: int = 2000,
     labels: Labels = "auto",
@@ -75,7 +75,8 @@ def plot_space_time(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         start_ms: The first time to show. By default, the start of the run.
         end_ms: The last time to show. By default, the end of the run.
-        nodes: The members and services to draw, from top to bottom. By default, all of them.
+        nodes: The members and services to draw, from top to bottom. By default, all of them, and
+            a ring or a line in its order.
         kinds: The kinds of messages to show. By default, all of them.
         max_messages: The maximum number of messages to draw. A note says if there are more.
         labels: When to write message names on the arrows: if there are few messages ("auto"),
@@ -263,16 +264,7 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]
     # Draw the refusals last, so that no other mark covers them.
     for answer, points in sorted(places.items(), reverse=True):
         xs, ys = zip(*points, strict=True)
-        colour, shape, sign = style.ANSWERS[answer]
-        word = "yes" if answer else "no"
-        around = ax.scatter(
-            xs, ys, s=85, marker=shape, color=colour, linewidths=0, zorder=6, gid=f"answer-{word}"
-        )
-        ax.scatter(
-            xs, ys, s=24, marker=sign, facecolors="none", edgecolors="#FFFFFF", linewidths=1.4,
-            zorder=6,
-        )  # fmt: skip
-        entries.append((around, "granted or accepted" if answer else "refused"))
+        entries.append(style.draw_answers(ax, xs, ys, granted=answer, zorder=6))
     return entries
 
 

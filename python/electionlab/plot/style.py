@@ -11,7 +11,7 @@ import dataclasses
 import functools
 import math
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import matplotlib.pyplot as plt
@@ -26,6 +26,7 @@ from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.path import Path
+from matplotlib.textpath import text_to_path
 from matplotlib.transforms import IdentityTransform
 
 from electionlab._util.palette import ROLES as ROLES
@@ -36,6 +37,7 @@ from electionlab.plot import sizes
 from electionlab.plot.layout import BELOW, EDGE_IN, TrueTypeFigure
 
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
+LINK = "#A6A6A6"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
 HIGHLIGHT = "#FFF9E0"
 #: The Matplotlib id (gid) of an invisible rectangle to the right of the axes. The rectangle
@@ -117,22 +119,50 @@ def _font_characters(families: tuple[str, ...]) -> frozenset[int]:
     return frozenset(known)
 
 
+def escaped(text: str) -> str:
+    """Escapes the characters that the font lacks."""
+    known = _font_characters(tuple(font_manager.FontProperties().get_family()))
+    return "".join(
+        c if c.isprintable() and ord(c) in known else c.encode("unicode_escape").decode()
+        for c in text
+    )
+
+
+def _escaped_lines(text: str) -> str:
+    return "\n".join(map(escaped, text.split("\n")))
+
+
 def plain(text: str, *, longest: int = 30) -> str:
     """Prepares text for a plot by escaping the characters that the font lacks.
 
     Text with more than ``longest`` characters is shortened.
     """
-    known = _font_characters(tuple(font_manager.FontProperties().get_family()))
-    shown = "".join(
-        c if c.isprintable() and ord(c) in known else c.encode("unicode_escape").decode()
-        for c in text
-    )
+    shown = escaped(text)
     return shown if len(shown) <= longest else shown[: longest - 1] + "…"
+
+
+def short_names(labels: Iterable[object], *, longest: int = 18) -> list[str]:
+    """Returns the labels of nodes as text, with "…" in the middle of the long ones.
+
+    Nothing is shortened if two nodes would then look the same.
+    """
+    names, half = [str(label) for label in labels], (longest - 1) // 2
+    short = [name if len(name) <= longest else f"{name[:half]}…{name[-half:]}" for name in names]
+    return short if len(set(short)) == len(names) else names
+
+
+@functools.lru_cache(maxsize=256)
+def bold_width(text: str) -> float:
+    """Returns the width of bold text, as a multiple of its font size."""
+    font = font_manager.FontProperties(weight="bold", size=1)
+    shown = escaped(text)
+    return float(text_to_path.get_text_width_height_descent(shown, font, ismath=False)[0]) or 1.0
 
 
 def write(ax: Axes, x: float, y: float, text: str, **options: Any) -> Artist:
     """Draws text without Matplotlib's math parsing, so that "$" appears literally."""
-    return ax.text(x, y, text, parse_math=False, **{"fontsize": FONT_SIZE, **options})
+    options = {"fontsize": FONT_SIZE, **options}
+    return ax.text(x, y, _escaped_lines(text), parse_math=False, **options)
 
 
 def digits(value: float) -> str:
@@ -151,7 +181,7 @@ def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
     If ``text`` or ``caption`` is None, that part is left unchanged.
     """
     text = ax.get_title(loc="left") if text is None else text
-    occupied = any(t.get_gid() == "cut-label" for t in ax.texts)
+    occupied = ax.axison and any(t.get_gid() == "cut-label" for t in ax.texts)
     title = ax.set_title(
         _wrapped(ax, text, 12.2), loc="left", fontsize=FONT_SIZE + 2, weight="bold",
         parse_math=False, pad=18.0 if occupied else 8.0,
@@ -170,7 +200,10 @@ def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
 def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
     """Breaks text into lines that are no wider than the axes."""
     letters = max(int(ax.bbox.width / ax.figure.dpi * letters_per_in), 30)
-    lines = [textwrap.wrap(line, letters, break_on_hyphens=False) for line in text.split("\n")]
+    lines = [
+        textwrap.wrap(line, letters, break_on_hyphens=False)
+        for line in _escaped_lines(text).split("\n")
+    ]
     return "\n".join(part for line in lines for part in line)
 
 
@@ -289,6 +322,22 @@ def loss_entry(reason: str) -> tuple[Artist, str]:
 def is_filled(marker: Any) -> bool:
     """Whether a lost message's marker is filled. A filled marker needs a dark outline."""
     return marker in ("X", "P")
+
+
+def draw_answers(
+    ax: Axes, x: npt.ArrayLike, y: npt.ArrayLike, *, granted: bool, zorder: float
+) -> tuple[Artist, str]:
+    """Marks replies that grant a request, or replies that refuse one. Returns the legend entry."""
+    colour, shape, sign = ANSWERS[granted]
+    gid = "answer-yes" if granted else "answer-no"
+    around = ax.scatter(
+        x, y, s=85, marker=shape, color=colour, linewidths=0, zorder=zorder, gid=gid
+    )
+    ax.scatter(
+        x, y, s=24, marker=sign, facecolors="none", edgecolors="#FFFFFF", linewidths=1.4,
+        zorder=zorder,
+    )  # fmt: skip
+    return around, "granted or accepted" if granted else "refused"
 
 
 def mark_entry(mark: str) -> tuple[Artist, str]:

@@ -21,13 +21,18 @@ class _Period:
     of ``leaders``. It is None if that never happens.
     """
 
-    leaders: list[int]
+    leaders: list[int | str]
     start_ms: float
     end_ms: float
     agreed_ms: float | None = None
 
 
-def who_leads(leaders: Sequence[int]) -> str:
+def capitalized(text: str) -> str:
+    """Starts a sentence with a capital letter. Unlike ``str.capitalize``, it keeps all others."""
+    return text[:1].upper() + text[1:]
+
+
+def who_leads(leaders: Sequence[int | str]) -> str:
     """Returns a clause such as "node 3 leads" or "nodes 3 and 5 both lead"."""
     if len(leaders) > 2:
         return f"{len(leaders)} nodes lead at once"
@@ -49,8 +54,13 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
         return f"The run ends at {_ms(end_ms)}"
     periods = [period for period in _periods(trace, end_ms) if period.end_ms >= start_ms]
     marks = [mark for mark in timeline.marks(trace) if start_ms <= mark.at_ms <= end_ms]
+    labels = trace.labels
     faults = sorted(
-        [(m.at_ms, f"node {m.node} {_VERBS[m.kind]}") for m in marks if m.kind in _VERBS]
+        [
+            (m.at_ms, f"node {labels[m.node - 1]} {_VERBS[m.kind]}")
+            for m in marks
+            if m.kind in _VERBS
+        ]
         + [
             (cut.start_ms, _cut(cut, trace.nodes))
             for cut in timeline.cut_spans(trace)
@@ -77,7 +87,7 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
         before = [fault for fault in faults if fault[0] <= periods[-1].start_ms]
         cause = [fault for fault in faults if fault[0] in losses][-1:] or before[-1:] or faults[:1]
         outcome = _ending(periods[-1], cause[0][0] if cause else None, start_ms)
-    return "; ".join([*(f"{what} at {_ms(at)}" for at, what in cause), outcome]).capitalize()
+    return capitalized("; ".join([*(f"{what} at {_ms(at)}" for at, what in cause), outcome]))
 
 
 def _ms(value: float) -> str:
@@ -107,7 +117,7 @@ def _ending(last: _Period, fault_ms: float | None, start_ms: float) -> str:
 
 
 def _periods(trace: Trace, end_ms: float) -> list[_Period]:
-    c, roles = trace.columns, trace.roles
+    c, roles, labels = trace.columns, trace.roles, trace.labels
     rows = (c["kind"] == trace.row_kinds.index("view")) & (c["time_ns"] / 1e6 <= end_ms)
     columns = (c[name][rows].tolist() for name in ("time_ns", "node", "role", "leader"))
     periods = [_Period([], 0.0, end_ms)]
@@ -121,9 +131,10 @@ def _periods(trace: Trace, end_ms: float) -> list[_Period]:
                 leaders.add(node)
             elif roles[role] in ("follower", "candidate"):
                 follows[node] = leader
-        if sorted(leaders) != periods[-1].leaders:
+        named = [labels[node - 1] for node in sorted(leaders)]
+        if named != periods[-1].leaders:
             periods[-1].end_ms = at_ns / 1e6
-            periods.append(_Period(sorted(leaders), at_ns / 1e6, end_ms))
+            periods.append(_Period(named, at_ns / 1e6, end_ms))
         if periods[-1].agreed_ms is None and follows and leaders.issuperset(follows.values()):
             periods[-1].agreed_ms = at_ns / 1e6
     return periods

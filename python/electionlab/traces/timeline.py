@@ -1,6 +1,7 @@
 """Extracts the data for plots from a trace: roles, cut links and messages over time.
 
-Everything is computed from the trace's rows; times are milliseconds of simulated time.
+Everything is computed from the trace's rows; times are milliseconds of simulated time. Nodes are
+the engine's ids, as in ``trace.columns``, so ``trace.labels[node - 1]`` is a node's label.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ class Flight:
 
 def actor_names(trace: Trace) -> list[str]:
     """Returns a display name for each node, such as "node 1" or "lease manager"."""
-    names = [f"node {node}" for node in range(1, trace.nodes + 1)]
+    names = [f"node {node}" for node in trace.labels[: trace.nodes]]
     names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
     for place, kind in enumerate(services):
@@ -191,16 +192,18 @@ def _between(senders: Sequence[int], receivers: Sequence[int], both_ways: bool) 
     return frozenset(there | ({(b, a) for a, b in there} if both_ways else set()))
 
 
-def _cut_by(action: Mapping[str, Any], cut: CutLinks) -> CutLinks:
+def _cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, int]) -> CutLinks:
+    """Returns the links that are cut after an action. ``ids`` holds the id of each label."""
     if action["action"] == "heal" and "sender" not in action:
         return frozenset()
     if action["action"] == "partition":
-        groups = action["groups"]
+        groups = [[ids[node] for node in group] for group in action["groups"]]
         for i, group in enumerate(groups):
             for other in groups[i + 1 :]:
                 cut |= _between(group, other, True)
         return cut
-    links = _between(action.get("sender", []), action.get("receiver", []), action["both_ways"])
+    senders, receivers = ([ids[n] for n in action.get(end, [])] for end in ("sender", "receiver"))
+    links = _between(senders, receivers, action["both_ways"])
     return cut | links if action["action"] == "cut" else cut - links
 
 
@@ -208,16 +211,17 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
     """Returns the time spans in which links were cut, each with its set of cut links."""
     cutting = ("partition", "cut", "heal")
     cut: CutLinks = frozenset()
+    ids = {label: node for node, label in enumerate(trace.labels, 1)}
     # Links can be cut from the start, by actions in the cluster's configuration. Read those actions
     # from the configuration, because they happen before the first event and so have no trace rows.
     for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
-            cut = _cut_by(action, cut)
+            cut = _cut_by(action, cut, ids)
     changes: list[tuple[float, CutLinks]] = [(0.0, cut)]
     for row in _rows(trace, "action").tolist():
         done = trace.action(row)
         if done is not None and done["action"] in cutting:
-            cut = _cut_by(done, cut)
+            cut = _cut_by(done, cut, ids)
             changes.append((trace.columns["time_ns"][row] / 1e6, cut))
     ends = [at for at, _ in changes[1:]] + [trace.end_ms]
     spans: list[CutSpan] = []
@@ -251,14 +255,14 @@ def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
     return sorted(groups) if len(groups) > 1 and inside == expected else None
 
 
-def describe_cut(links: CutLinks, members: int, *, limit: int = 4) -> str:
+def describe_cut(links: CutLinks, labels: Sequence[Any], members: int, *, limit: int = 4) -> str:
     """Describes cut links, such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
     groups = groups_of(links, members)
     if groups is not None:
-        sides = ["{" + ", ".join(map(str, group)) + "}" for group in groups]
+        sides = ["{" + ", ".join(str(labels[node - 1]) for node in group) + "}" for group in groups]
         return "partition " + " | ".join(sides)
     ways = [
-        f"{a}{'↔' if (b, a) in links else '→'}{b}"
+        f"{labels[a - 1]}{'↔' if (b, a) in links else '→'}{labels[b - 1]}"
         for a, b in sorted(links)
         if not ((b, a) in links and b < a)
     ]
@@ -267,6 +271,13 @@ def describe_cut(links: CutLinks, members: int, *, limit: int = 4) -> str:
 
 
 # --- messages -------------------------------------------------------------------------------------
+
+
+def way_of(flight: Flight) -> float:
+    """Returns how much of its way a message covers in an animation. A lost one stops early."""
+    if flight.fate in ("delivered", "flying"):
+        return 1.0
+    return 0.5 if np.isnan(flight.way) else flight.way
 
 
 def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:

@@ -13,7 +13,7 @@ import html
 import json
 import os
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
     from electionlab.cluster.cluster import Cluster
+    from electionlab.plot.sizes import Size
 
 FORMAT = "electionlab-trace"
 VERSION = 1
@@ -520,41 +521,94 @@ class Trace:
             self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
         )
 
-    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+    def plot(
+        self,
+        *,
+        ax: Axes | None = None,
+        start_ms: float | None = None,
+        end_ms: float | None = None,
+        nodes: Iterable[int | str] | None = None,
+        kinds: Iterable[str] | None = None,
+        max_messages: int = 2000,
+        labels: Literal["auto", "all", "none"] = "auto",
+        late_after_ms: float | None = None,
+        zoom: bool = False,
+        logs: bool = True,
+        title: str | None = None,
+        legend: bool = True,
+        size: Size | None = None,
+    ) -> Axes:
         """Draws the space-time diagram; see `electionlab.plot.plot_space_time`."""
         from electionlab import plot
 
-        return plot.plot_space_time(self, ax=ax, **options)
+        return plot.plot_space_time(
+            self, ax=ax, start_ms=start_ms, end_ms=end_ms, nodes=nodes, kinds=kinds,
+            max_messages=max_messages, labels=labels, late_after_ms=late_after_ms, zoom=zoom,
+            logs=logs, title=title, legend=legend, size=size,
+        )  # fmt: skip
 
-    def animate(self, path: str | os.PathLike[str] | None = None, **options: Any) -> str:
-        """Renders the run as an animated SVG; see `electionlab.plot.animation_svg`.
+    def animate(
+        self,
+        path: str | os.PathLike[str] | None = None,
+        *,
+        seconds: float | None = None,
+        start_ms: float | None = None,
+        end_ms: float | None = None,
+        kinds: Iterable[str] | None = None,
+        max_messages: int = 1000,
+    ) -> str:
+        """Renders the run as an animated SVG or GIF.
+
+        See `electionlab.plot.animation_svg` and `electionlab.plot.save_gif` for what they show.
 
         Args:
-            path: The file to write, ending in .svg. By default no file is written.
-            options: seconds, start_ms, end_ms, kinds, max_messages.
+            path: The file to write, ending in .svg or .gif. By default no file is written.
+            seconds: The length of the animation. By default 20 for an SVG and 10 for a GIF.
+            start_ms: The first time to show. By default, the start of the run.
+            end_ms: The last time to show. By default, the end of the run.
+            kinds: The kinds of messages to show. By default, all of them.
+            max_messages: The maximum number of messages to draw. A note says if there are more.
 
         Returns:
-            The SVG source.
+            The source of the SVG, or the path of the GIF.
 
         Raises:
-            ValueError: An option is out of range, or the path does not end in .svg.
+            ValueError: An option is out of range, or the path does not end in .svg or .gif.
             OSError: The file cannot be written.
         """
         target = None if path is None else path_of("path", path)
-        if target is not None and target.suffix.lower() != ".svg":
-            raise ValueError(f"path={str(target)!r}: must end in .svg")
+        if target is not None and target.suffix.lower() not in (".svg", ".gif"):
+            raise ValueError(f"path={str(target)!r}: must end in .svg or .gif")
         from electionlab import plot
 
+        options: dict[str, Any] = {} if seconds is None else {"seconds": seconds}
+        options.update(start_ms=start_ms, end_ms=end_ms, kinds=kinds, max_messages=max_messages)
+        if target is not None and target.suffix.lower() == ".gif":
+            plot.save_gif(self, target, **options)
+            return str(target)
         text = plot.animation_svg(self, **options)
         if target is not None:
             target.write_text(text, encoding="utf-8")
         return text
 
-    def plot_roles(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+    def plot_roles(
+        self,
+        *,
+        ax: Axes | None = None,
+        start_ms: float | None = None,
+        end_ms: float | None = None,
+        nodes: Iterable[int | str] | None = None,
+        title: str | None = None,
+        legend: bool = True,
+        size: Size | None = None,
+    ) -> Axes:
         """Draws each node's role over time; see `electionlab.plot.plot_roles`."""
         from electionlab import plot
 
-        return plot.plot_roles(self, ax=ax, **options)
+        return plot.plot_roles(
+            self, ax=ax, start_ms=start_ms, end_ms=end_ms, nodes=nodes, title=title, legend=legend,
+            size=size,
+        )  # fmt: skip
 
 
 def _replayed(recipe: dict[str, Any], protocol: Any) -> Trace:

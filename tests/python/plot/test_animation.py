@@ -11,6 +11,7 @@ import pytest
 import electionlab as el
 from electionlab import plot
 from electionlab.plot import style
+from electionlab.plot.node_map import NodeMap
 from electionlab.traces import timeline
 
 SVG = "{http://www.w3.org/2000/svg}"
@@ -84,7 +85,7 @@ def test_every_message_travels_from_its_sender_to_its_receiver(trace: el.Trace) 
     dots = [mark for mark in root.iter() if mark.get("class") == "a m" and mark.tag in marks]
     flights = [f for f in timeline.flights(trace) if f.end_ms > 0]
     assert len(dots) == len(flights) > 50
-    members = plot.animation._places(5, 5)
+    members = plot.animation._places(NodeMap.of(trace.topology, range(1, 6), 5))
     for dot, flight in zip(dots, flights, strict=True):
         frames = rules[name_of(dot)]
         (_, what) = frames[0]

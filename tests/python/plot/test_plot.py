@@ -491,11 +491,11 @@ def test_split_brain_spans_add_up_to_the_split_brain_metric(protocol: Any, seed:
 
 def test_cuts_are_described_in_words() -> None:
     both = frozenset({(1, 2), (2, 1), (1, 3)})
-    assert timeline.describe_cut(both, 4) == "cut 1↔2, 1→3"
+    assert timeline.describe_cut(both, range(1, 5), 4) == "cut 1↔2, 1→3"
     many = frozenset((1, n) for n in range(2, 9))
-    assert timeline.describe_cut(many, 9) == "cut 1→2, 1→3, 1→4, 1→5 and 3 more"
+    assert timeline.describe_cut(many, range(1, 10), 9) == "cut 1→2, 1→3, 1→4, 1→5 and 3 more"
     sides = frozenset(itertools.permutations([1, 2, 3], 2))
-    assert timeline.describe_cut(sides, 3) == "partition {1} | {2} | {3}"
+    assert timeline.describe_cut(sides, range(1, 4), 3) == "partition {1} | {2} | {3}"
     assert timeline.groups_of(both, 4) is None
 
 

@@ -1,0 +1,363 @@
+"""Draws a cluster at one moment, with its nodes, their links, their votes and their messages."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection
+from matplotlib.lines import Line2D
+from matplotlib.patches import FancyArrowPatch
+from matplotlib.transforms import ScaledTranslation
+
+from electionlab._util.call_errors import explained
+from electionlab.cluster.cluster import Cluster
+from electionlab.plot import sizes, style
+from electionlab.plot.lanes import Entry
+from electionlab.plot.node_map import Link, NodeMap, Points
+from electionlab.plot.scene import MessageState, NodeState, Scene, scene_of
+from electionlab.plot.sizes import Size
+from electionlab.plot.titles import capitalized, who_leads
+from electionlab.traces.timeline import describe_cut
+
+_MAX_MESSAGES = 400
+# Cut links are marked with crosses only if at most this many links are cut.
+_MAX_CROSSED = 60
+_VOTE = "#4D4D4D"
+# Scale factors for the area of each marker shape, so that all shapes look equally large.
+_AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}
+# The width of the drawing in inches, and in the units of the nodes' positions.
+_WIDTH_IN, _WIDTH = 5.2, 3.0
+# A label goes inside its node only if it fits there in a font of at least this many points.
+_SMALLEST_FONT = 6.5
+
+
+@explained
+@sizes.sized
+def plot_cluster(
+    cluster: Cluster, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None
+) -> Axes:
+    """Draws the current state of a cluster, with the links of its protocol's topology.
+
+    A ring is drawn clockwise in its order, and a graph with its own edges. Members that are linked
+    all to all stand in a circle, and their links are left out if there are more than 16 members.
+
+    A node's colour and shape show its role. The text beside it shows its epoch (term), the leader
+    it follows and the votes it holds. Dashed arrows point from voters to their candidate. A message
+    in flight is drawn as an arrow, and a mark on the arrow shows how far the message has travelled.
+    Cut links are dashed and crossed out. If a link is cut in one direction only, the cross is near
+    the receiver.
+
+    Args:
+        cluster: A simulated cluster; it is not changed.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        legend: Whether to add a legend at the right.
+
+    Returns:
+        The axes. They have no ticks, because the positions have no unit.
+    """
+    scene = scene_of(cluster)
+    ax = style.axes_or_new(ax, *drawing_inches(scene.node_map))
+    entries = draw_scene(ax, scene)
+    if legend:
+        style.show_legend(ax, entries)
+    return ax
+
+
+def drawing_inches(node_map: NodeMap) -> tuple[float, float]:
+    """Returns the width and height of the axes on which `draw_scene` draws these nodes best."""
+    return _WIDTH_IN, _WIDTH_IN * 2 * _half_height(node_map) / _WIDTH
+
+
+def draw_scene(ax: Axes, scene: Scene) -> list[Entry]:
+    """Draws a scene with its title, and returns the entries for its legend."""
+    half = _half_height(scene.node_map)
+    ax.set(xlim=(-_WIDTH / 2, _WIDTH / 2), ylim=(-half, half), aspect="equal")
+    ax.set_axis_off()
+    # The number of typographic points in one unit of the nodes' positions.
+    scale = min(ax.bbox.width / _WIDTH, ax.bbox.height / (2 * half)) / ax.figure.dpi * 72.0
+    largest = 30 * sizes.current().height_share
+    diameter = float(np.clip(scene.node_map.node_diameter() * scale, 4, largest))
+    gap = 0.62 * diameter / scale
+    entries = _draw_nodes(ax, scene, diameter)
+    entries += _draw_messages(ax, scene, gap)
+    entries += _draw_links(ax, scene, gap)
+    entries += _draw_votes(ax, scene, diameter)
+    style.write_title(ax, _title(scene), scene.caption)
+    return entries
+
+
+def _half_height(node_map: NodeMap) -> float:
+    """Returns how far the axes reach above and below 0. A line needs less room than a circle."""
+    return max(float(np.abs(node_map.places[:, 1]).max()) + 0.45, 0.65)
+
+
+def _write_below(ax: Axes, line: int, text: str, gid: str | None = None) -> None:
+    y = ax.get_ylim()[0] + 0.09 - 0.08 * line
+    style.write(ax, 0, y, text, ha="center", va="top", color=style.VERMILLION, gid=gid)
+
+
+def _title(scene: Scene) -> str:
+    states = list(zip(scene.node_map.labels, scene.nodes, strict=True))
+    leaders = [label for label, node in states if node.role == "leader"]
+    state = ("split brain: " if len(leaders) > 1 else "") + who_leads(leaders)
+    candidates = [label for label, node in states if node.role == "candidate"]
+    if candidates and len(leaders) < 2:
+        who = f"{len(candidates)} nodes are" if candidates[1:] else f"node {candidates[0]} is"
+        state += f"; {who} running for election"
+    return capitalized(state)
+
+
+# --- links ----------------------------------------------------------------------------------------
+
+
+def _draw_links(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
+    node_map = scene.node_map
+    cut = node_map.drawn_cuts(scene.cut)
+
+    def whole(links: Sequence[Link]) -> list[Points]:
+        return [node_map.places[[a - 1, b - 1]] for a, b in links if not {(a, b), (b, a)} & cut]
+
+    links, sparse = whole(node_map.links), node_map.topology.edges is not None
+    for gid, lines, strong in (
+        ("service-links", whole(node_map.service_links), False),
+        ("links", links, sparse),
+    ):
+        colour, width = (style.LINK, 1.3) if strong else (style.LIGHT, 0.7)
+        ax.add_collection(LineCollection(lines, colors=colour, linewidths=width, zorder=0, gid=gid))
+    if node_map.topology.directed and links:
+        tails, tips = zip(*(_shortened(start, end, gap) for start, end in links), strict=True)
+        style.ArrowHeads(
+            ax, np.array(tails), np.array(tips), size=9.0 if len(links) <= 30 else 4.0,
+            facecolors=style.LINK, linewidths=0, zorder=0, gid="link-arrows",
+        )  # fmt: skip
+    if not scene.cut:
+        return []
+    text = describe_cut(scene.cut, node_map.labels, node_map.members)
+    _write_below(ax, 0, style.plain(text, longest=80), "cut-label")
+    return _draw_cuts(ax, node_map.places, cut)
+
+
+def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
+    lines, crosses = [], []
+    for a, b in sorted(cut):
+        start, end = places[a - 1], places[b - 1]
+        both = (b, a) in cut
+        if both and b < a:
+            continue
+        lines.append([start, end])
+        crosses.append(start + (0.5 if both else 0.74) * (end - start))
+    dashed = LineCollection(
+        lines, colors=style.VERMILLION, linestyles=[(0, (2, 3))], linewidths=1.0, zorder=1,
+        alpha=0.8 if len(lines) <= _MAX_CROSSED else 0.3, gid="cut-links",
+    )  # fmt: skip
+    ax.add_collection(dashed)
+    if 0 < len(lines) <= _MAX_CROSSED:
+        x, y = zip(*crosses, strict=True)
+        ax.scatter(
+            x, y, s=30, marker="x", color=style.VERMILLION, linewidths=1.5, zorder=2,
+            gid="cut-marks",
+        )  # fmt: skip
+    sample = Line2D([], [], color=style.VERMILLION, linestyle=(0, (2, 3)), marker="x", markersize=5)
+    return [(sample, "link cut")]
+
+
+# --- nodes ----------------------------------------------------------------------------------------
+
+
+def _words(scene: Scene, node: NodeState, names: Sequence[str], diameter: float) -> list[str]:
+    """Returns the lines of text that describe a member's state."""
+    word = scene.epoch_word
+    # If the node markers are small, there is room only for a short label, such as "t3" for term 3.
+    if diameter <= 16:
+        return [f"{word[0]}{node.epoch}"] if node.epoch and diameter > 9 else []
+    lines = [f"{word} {node.epoch}"] if node.epoch else []
+    if node.votes is not None:
+        lines.append(f"{node.votes} of {scene.node_map.members} votes")
+    if node.leader and node.role != "leader":
+        lines.append(f"follows {names[node.leader - 1]}")
+    elif node.role in ("follower", "paused"):
+        lines.append("no leader")
+    return lines
+
+
+def _is_hatched(role: str, diameter: float) -> bool:
+    return role in ("candidate", "paused", "service") and diameter > 12
+
+
+def _draw_nodes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
+    entries: list[Entry] = []
+    for role, appearance in style.ROLES.items():
+        where = scene.node_map.places[[node.role == role for node in scene.nodes]]
+        if not len(where):
+            continue
+        edge = style.BLACK if role != "down" else style.GREY
+        ax.scatter(
+            where[:, 0],
+            where[:, 1],
+            s=diameter**2 * _AREAS.get(appearance.marker, 1.0),
+            marker=appearance.marker,
+            facecolors=appearance.colour,
+            edgecolors=edge,
+            linewidths=2.0 if role == "leader" else 1.0,
+            hatch=appearance.hatch if _is_hatched(role, diameter) else None,
+            zorder=5,
+            gid=f"nodes-{role}",
+        )
+        sample = Line2D(
+            [], [], linestyle="", marker=appearance.marker, markersize=9, color=appearance.colour,
+            markeredgecolor=edge,
+        )  # fmt: skip
+        entries.append((sample, role))
+    if 9 < diameter <= 16 and any(node.epoch for node in scene.nodes):
+        word = scene.epoch_word
+        entries.append((Line2D([], [], linestyle=""), f"{word[0]}1, {word[0]}2, …: {word}"))
+    _write_nodes(ax, scene, diameter)
+    return entries
+
+
+def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
+    """Writes each node's label, inside the node if all labels fit there, and else beside it."""
+    node_map, members = scene.node_map, scene.node_map.members
+    names = [style.escaped(name) for name in style.short_names(node_map.labels)]
+    widest = max(style.bold_width(name) for name in names[:members])
+    font = min(max(0.42 * diameter, _SMALLEST_FONT), 0.88 * diameter / widest)
+    inside = font >= _SMALLEST_FONT and diameter > 9
+    small = style.FONT_SIZE if diameter > 16 else style.FONT_SIZE - 1.5
+    directions = node_map.text_directions()
+    for at, (node, place) in enumerate(zip(scene.nodes, node_map.places, strict=True)):
+        label = node_map.labels[at]
+        if at >= members:
+            kind = style.plain(scene.services[at - members], longest=20)
+            _write_beside(ax, place, np.array([0.0, -1.0]), diameter, [kind], fontsize=small)
+            # The label of a service is its name, unless the nodes are numbered.
+            if isinstance(label, str):
+                continue
+        if inside:
+            look = style.ROLES[node.role]
+            box = {"boxstyle": "round,pad=0.1", "facecolor": look.colour, "linewidth": 0}
+            style.write(
+                ax, *place, names[at], ha="center", va="center_baseline", zorder=6, weight="bold",
+                color=look.text, fontsize=font, gid=f"label-{label}",
+                bbox=box if _is_hatched(node.role, diameter) or node.role == "down" else None,
+            )  # fmt: skip
+        if at < members:
+            words = _words(scene, node, names, diameter)
+            # The label and the words are two texts with the same number of lines, so they line up.
+            if not inside:
+                lines = [names[at], *[" "] * len(words)]
+                _write_beside(
+                    ax, place, directions[at], diameter, lines, fontsize=small, weight="bold",
+                    gid=f"label-{label}",
+                )  # fmt: skip
+            lines = words if inside or not words else [" ", *words]
+            _write_beside(
+                ax, place, directions[at], diameter, lines, fontsize=small, gid=f"node-{label}"
+            )
+
+
+def _write_beside(
+    ax: Axes, place: Points, direction: Points, diameter: float, lines: Sequence[str],
+    **options: object,
+) -> None:  # fmt: skip
+    dx, dy = direction
+    away = (0.62 * diameter + 3) / 72
+    style.write(
+        ax, place[0], place[1], "\n".join(lines), linespacing=1.15, zorder=6,
+        ha="center" if abs(dx) < 0.2 else "left" if dx > 0 else "right",
+        va="center" if abs(dy) < 0.5 else "bottom" if dy > 0 else "top",
+        transform=ax.transData + ScaledTranslation(dx * away, dy * away, ax.figure.dpi_scale_trans),
+        **options,
+    )  # fmt: skip
+
+
+def _draw_votes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
+    places = scene.node_map.places
+    votes = [(at, node.voted_for - 1) for at, node in enumerate(scene.nodes) if node.voted_for]
+    for voter, candidate in votes:
+        ax.add_patch(
+            FancyArrowPatch(
+                tuple(places[voter]),
+                tuple(places[candidate]),
+                connectionstyle="arc3,rad=0.22",
+                arrowstyle="-|>",
+                mutation_scale=9,
+                shrinkA=diameter * 0.55,
+                shrinkB=diameter * 0.62,
+                color=_VOTE,
+                linestyle=(0, (4, 2)),
+                linewidth=1.0,
+                zorder=3,
+                gid="vote",
+            )
+        )
+    sample = Line2D([], [], color=_VOTE, linestyle=(0, (4, 2)), marker=">", markersize=4)
+    return [(sample, "has voted for")] if votes else []
+
+
+# --- messages -------------------------------------------------------------------------------------
+
+
+def _draw_messages(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
+    flying = scene.messages[:_MAX_MESSAGES]
+    if len(flying) < len(scene.messages):
+        said = f"only the first {len(flying):,} of {len(scene.messages):,} messages are drawn"
+        _write_below(ax, 1, said)
+    entries: list[Entry] = []
+    appearances = style.kind_styles(scene.kinds)
+    for number, (kind, appearance) in enumerate(zip(scene.kinds, appearances, strict=True)):
+        own = [message for message in flying if message.kind == kind]
+        if not own:
+            continue
+        tails, tips, now = _arrows(scene.node_map.places, own, gap)
+        lines = LineCollection(
+            list(zip(tails, tips, strict=True)),
+            colors=appearance.colour,
+            linewidths=appearance.width,
+            zorder=3,
+        )
+        ax.add_collection(lines)
+        style.ArrowHeads(
+            ax, tails, tips, size=7.0, facecolors=appearance.colour, linewidths=0, zorder=4,
+            gid=f"message-arrows-{number}",
+        )  # fmt: skip
+        ax.scatter(
+            now[:, 0], now[:, 1], s=30, marker=appearance.marker, color=appearance.colour,
+            edgecolors="#FFFFFF", linewidths=0.5, zorder=4, gid=f"message-places-{number}",
+        )  # fmt: skip
+        entries.append(style.kind_entry(kind, appearance))
+    if refused := [message for message in flying if message.refused]:
+        x, y = _arrows(scene.node_map.places, refused, gap)[2].T
+        entries.append(style.draw_answers(ax, x, y, granted=False, zorder=4.5))
+    if lost := [message for message in flying if message.lost]:
+        x, y = _arrows(scene.node_map.places, lost, gap)[2].T
+        crosses = ax.scatter(
+            x, y, s=110, marker="X", color=style.VERMILLION, linewidths=0, zorder=4.6, gid="lost"
+        )
+        entries.append((crosses, "lost"))
+    return entries
+
+
+def _arrows(
+    places: Points, messages: Sequence[MessageState], gap: float
+) -> tuple[Points, Points, Points]:
+    """Returns where the messages' arrows start, where they end, and where the messages are now.
+
+    An arrow is shifted sideways, so that arrows in opposite directions do not overlap.
+    """
+    ends = np.array(
+        [_shortened(places[m.sender - 1], places[m.receiver - 1], gap) for m in messages]
+    )
+    along = ends[:, 1] - ends[:, 0]
+    length = np.maximum(np.hypot(along[:, :1], along[:, 1:]), 1e-9)
+    tails = ends[:, 0] + min(0.03, 0.4 * gap) * along[:, ::-1] * (1, -1) / length
+    return tails, tails + along, tails + along * [[m.progress] for m in messages]
+
+
+def _shortened(start: Points, end: Points, gap: float) -> tuple[Points, Points]:
+    """Returns the ends of a line between two nodes, each moved out of its node by ``gap``."""
+    share = min(gap / (math.hypot(*(end - start)) or 1.0), 0.35)
+    return start + share * (end - start), end - share * (end - start)

@@ -1,0 +1,96 @@
+"""Saves a run as an animated GIF, in which each frame is a plot of the cluster."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+
+import matplotlib as mpl
+import numpy as np
+from matplotlib.animation import PillowWriter
+from matplotlib.artist import Artist
+from matplotlib.axes import Axes
+from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.figure import Figure
+
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import path_of
+from electionlab.plot import style
+from electionlab.plot.animation import animated_part
+from electionlab.plot.cluster import draw_scene, drawing_inches
+from electionlab.plot.scene import scenes_of
+from electionlab.traces.trace import Trace
+
+_FRAMES_PER_SECOND = 10
+# Matplotlib's writer keeps every frame in memory, and each one takes about 2 MB.
+_MAX_SECONDS = 60
+_DPI = 100
+# The margins around the axes, in inches. The title is above them and the legend at their right.
+_LEFT_IN, _RIGHT_IN, _TOP_IN, _BOTTOM_IN = 0.5, 2.1, 0.75, 0.2
+
+
+@explained
+def save_gif(
+    trace: Trace,
+    path: str | os.PathLike[str],
+    *,
+    seconds: float = 10.0,
+    start_ms: float | None = None,
+    end_ms: float | None = None,
+    kinds: Iterable[str] | None = None,
+    max_messages: int = 1000,
+) -> None:
+    """Saves a run as a GIF that loops, with ten frames per second.
+
+    The frames look like `plot_cluster`, but without votes. Every message appears in at least one
+    frame, and a lost message ends in a cross. To watch messages move, choose a short time range.
+
+    Args:
+        trace: A run with at most 64 members and services. It need not be replayable.
+        path: The file to write, ending in .gif.
+        seconds: The length of the animation. Must be above 0, and at most 60.
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the end of the run.
+        kinds: The kinds of messages to show. By default, all of them.
+        max_messages: The maximum number of messages to draw. A note says if there are more.
+
+    Raises:
+        ValueError: An argument is out of range; the message names it.
+        OSError: The file cannot be written.
+    """
+    target = path_of("path", path)
+    if target.suffix.lower() != ".gif":
+        raise ValueError(f"path={str(target)!r}: must end in .gif")
+    shown, flights, note = animated_part(
+        trace, seconds, _MAX_SECONDS, start_ms, end_ms, kinds, max_messages
+    )
+    times = np.linspace(shown.start_ms, shown.end_ms, max(round(seconds * _FRAMES_PER_SECOND), 2))
+    scenes = list(scenes_of(trace, times.tolist(), flights))
+    ax = _new_axes(*drawing_inches(scenes[0].node_map))
+    figure = ax.get_figure(root=True)
+    assert figure is not None
+    figure.text(0.01, 0.01, note, fontsize=style.FONT_SIZE, color=style.VERMILLION)
+    # The legend only grows, so that its entries keep their places from frame to frame.
+    legend: dict[str, Artist] = {}
+    writer = PillowWriter(fps=_FRAMES_PER_SECOND)
+    # `writer.saving` would also write a shortened file after an error or an interrupt.
+    writer.setup(figure, target, _DPI)
+    for scene in scenes:
+        entries = {text: sample for sample, text in draw_scene(ax, scene)}
+        if entries.keys() - legend.keys():
+            legend |= entries
+            if box := style.show_legend(ax, [(sample, text) for text, sample in legend.items()]):
+                box.set_bbox_to_anchor((1.08, 1.0))
+        with mpl.rc_context({"savefig.bbox": None}):
+            writer.grab_frame(facecolor="white", transparent=False)
+        for artist in (*ax.collections, *ax.texts):
+            artist.remove()
+    writer.finish()
+
+
+def _new_axes(width_in: float, height_in: float) -> Axes:
+    width, height = _LEFT_IN + width_in + _RIGHT_IN, _TOP_IN + height_in + _BOTTOM_IN
+    figure = Figure(figsize=(round(width, 1), round(height, 1)), dpi=_DPI, layout="none")
+    FigureCanvasAgg(figure)
+    box = (_LEFT_IN / width, _BOTTOM_IN / height, width_in / width, height_in / height)
+    return figure.add_axes(box)
