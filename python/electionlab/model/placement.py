@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util.labels import Label
 from electionlab.model.topology import Topology
 
 Points = npt.NDArray[np.float64]
@@ -21,12 +21,12 @@ _MAX_MAJORIZED = 400
 _MAX_COMPARED = 40
 
 
-def reading_order(topology: Topology) -> tuple[Any, ...]:
+def reading_order(topology: Topology) -> tuple[Label, ...]:
     """Returns the members in the order in which a picture shows them.
 
     This is ``topology.order``, unless the edges form a single path or cycle in another order.
     """
-    neighbours: dict[Any, list[Any]] = {node: [] for node in topology.order}
+    neighbours: dict[Label, list[Label]] = {node: [] for node in topology.order}
     for a, b in topology.edges or ():
         neighbours[a].append(b)
         if not topology.directed:
@@ -43,7 +43,9 @@ def reading_order(topology: Topology) -> tuple[Any, ...]:
     return topology.order if left else tuple(walk)
 
 
-def positions(topology: Topology, services: Sequence[Any] = ()) -> dict[Any, tuple[float, float]]:
+def positions(
+    topology: Topology, services: Sequence[Label] = ()
+) -> dict[Label, tuple[float, float]]:
     """Returns where to draw each node, as ``{node: (x, y)}`` with x to the right and y up.
 
     A ring goes clockwise around the unit circle from the top, and so do members that are linked all
@@ -78,7 +80,7 @@ def positions(topology: Topology, services: Sequence[Any] = ()) -> dict[Any, tup
     return {node: (x, y) for node, (x, y) in zip(nodes, rounded, strict=True)}
 
 
-def _links(topology: Topology, place: dict[Any, int]) -> Links:
+def _links(topology: Topology, place: dict[Label, int]) -> Links:
     ends = ((place[a], place[b]) for a, b in topology.edges or ())
     return {(min(pair), max(pair)) for pair in ends}
 

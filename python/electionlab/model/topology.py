@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 
 
 @explained
@@ -30,14 +31,14 @@ class Topology:
         Topology(order=(2, 3, 1), edges=((2, 3), (3, 1), (1, 2)), directed=True)
     """
 
-    order: tuple[Any, ...]
-    edges: tuple[tuple[Any, Any], ...] | None
+    order: tuple[Label, ...]
+    edges: tuple[tuple[Label, Label], ...] | None
     directed: bool
 
     def __init__(
         self,
-        order: Iterable[Any],
-        edges: Iterable[Sequence[Any]] | None = None,
+        order: Iterable[Label],
+        edges: Iterable[Sequence[Label]] | None = None,
         directed: bool = False,
     ) -> None:
         nodes = tuple(order) if isinstance(order, Iterable) else ()
@@ -47,22 +48,26 @@ class Topology:
         pairs = None if edges is None else tuple(_edge(edge, known) for edge in edges)
         vars(self).update(order=nodes, edges=pairs, directed=bool(directed))
 
-    def numbered(self, labels: Sequence[Any]) -> Topology:
+    def renamed(self, old: Iterable[Label], new: Iterable[Label]) -> Topology:
+        """Returns the same graph with ``new[i]`` in place of each node ``old[i]``."""
+        name = dict(zip(old, new, strict=False))
+        edges = None if self.edges is None else [(name[a], name[b]) for a, b in self.edges]
+        return Topology([name[node] for node in self.order], edges, self.directed)
+
+    def numbered(self, labels: Sequence[Label]) -> Topology:
         """Returns the same graph with the number i in place of the node ``labels[i - 1]``.
 
         Raises:
             ValueError: ``labels`` are not the nodes of this topology.
         """
-        ids = {label: node for node, label in enumerate(labels, 1)}
-        if ids.keys() != set(self.order):
+        if set(labels) != set(self.order):
             raise ValueError(
                 f"topology.order={self.order!r}: must list the members, which are {list(labels)}"
             )
-        edges = None if self.edges is None else [(ids[a], ids[b]) for a, b in self.edges]
-        return Topology([ids[node] for node in self.order], edges, self.directed)
+        return self.renamed(labels, range(1, len(labels) + 1))
 
 
-def _edge(edge: Any, known: set[Any]) -> tuple[Any, Any]:
+def _edge(edge: Any, known: set[Label]) -> tuple[Label, Label]:
     ends = tuple(edge) if isinstance(edge, Iterable) and not isinstance(edge, str) else ()
     if len(ends) != 2 or ends[0] == ends[1] or not known.issuperset(ends):
         raise ValueError(f"edges: {edge!r} must be a pair of different nodes from `order`")

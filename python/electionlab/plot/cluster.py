@@ -238,7 +238,8 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
                 continue
         if inside:
             look = style.ROLES[node.role]
-            box = {"boxstyle": "round,pad=0.1", "facecolor": look.colour, "linewidth": 0}
+            shape = "circle" if len(names[at]) <= 2 else "round"
+            box = {"boxstyle": f"{shape},pad=0.1", "facecolor": look.colour, "linewidth": 0}
             style.write(
                 ax, *place, names[at], ha="center", va="center_baseline", zorder=6, weight="bold",
                 color=look.text, fontsize=font, gid=f"label-{label}",

@@ -17,6 +17,7 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 
+from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab.model.placement import reading_order
 from electionlab.plot import style
 from electionlab.plot.titles import headline
@@ -82,7 +83,7 @@ def make_lanes(
     trace: Trace,
     start_ms: float | None,
     end_ms: float | None,
-    nodes: Iterable[int | str] | None,
+    nodes: Iterable[Label | NamesNode] | None,
 ) -> Lanes:
     """Validates the time range and the nodes to draw, and returns them as `Lanes`.
 
@@ -102,7 +103,7 @@ def make_lanes(
         return Lanes(trace, (*members, *range(trace.nodes + 1, trace.actors + 1)), start, end)
     if isinstance(nodes, str):
         raise ValueError(f"nodes={nodes!r}: must be a list of nodes, such as [{nodes!r}]")
-    chosen = list(nodes)
+    chosen = [label_of(node) for node in nodes]
     for node in chosen:
         if node not in labels:
             among = f"from 1 to {len(labels)}" if isinstance(labels, range) else f"of {labels}"

@@ -9,11 +9,11 @@ from __future__ import annotations
 import dataclasses
 import itertools
 from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util.labels import Label
 from electionlab.model.placement import positions
 from electionlab.model.topology import Topology
 from electionlab.traces.timeline import CutLinks, groups_of
@@ -36,13 +36,13 @@ class NodeMap:
         places: Shape (nodes, 2): x to the right and y up, both from -1 to 1.
     """
 
-    labels: Sequence[Any]
+    labels: Sequence[Label]
     members: int
     topology: Topology
     places: Points
 
     @classmethod
-    def of(cls, topology: Topology, labels: Sequence[Any], members: int) -> NodeMap:
+    def of(cls, topology: Topology, labels: Sequence[Label], members: int) -> NodeMap:
         """Places the nodes of a topology, whose nodes are the first ``members`` of ``labels``."""
         numbered = topology.numbered(labels[:members])
         at = positions(numbered, range(members + 1, len(labels) + 1))

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from matplotlib.axes import Axes
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, NamesNode
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import (
     draw_axes,
@@ -33,7 +34,7 @@ def plot_roles(
     ax: Axes | None = None,
     start_ms: float | None = None,
     end_ms: float | None = None,
-    nodes: Iterable[int | str] | None = None,
+    nodes: Iterable[Label | NamesNode] | None = None,
     title: str | None = None,
     legend: bool = True,
     size: Size | None = None,

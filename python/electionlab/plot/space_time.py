@@ -13,6 +13,7 @@ from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, NamesNode
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import (
     Entry,
@@ -50,7 +51,7 @@ def plot_space_time(
     ax: Axes | None = None,
     start_ms: float | None = None,
     end_ms: float | None = None,
-    nodes: Iterable[int | str] | None = None,
+    nodes: Iterable[Label | NamesNode] | None = None,
     kinds: Iterable[str] | None = None,
     max_messages: int = 2000,
     labels: Labels = "auto",

@@ -6,6 +6,7 @@ import dataclasses
 import itertools
 from collections.abc import Sequence
 
+from electionlab._util.labels import Label
 from electionlab.plot import style
 from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
@@ -21,7 +22,7 @@ class _Period:
     of ``leaders``. It is None if that never happens.
     """
 
-    leaders: list[int | str]
+    leaders: list[Label]
     start_ms: float
     end_ms: float
     agreed_ms: float | None = None
@@ -32,7 +33,7 @@ def capitalized(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def who_leads(leaders: Sequence[int | str]) -> str:
+def who_leads(leaders: Sequence[Label]) -> str:
     """Returns a clause such as "node 3 leads" or "nodes 3 and 5 both lead"."""
     if len(leaders) > 2:
         return f"{len(leaders)} nodes lead at once"

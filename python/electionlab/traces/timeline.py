@@ -14,6 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.labels import Label
 from electionlab.traces.trace import Trace
 
 CutLinks = frozenset[tuple[int, int]]
@@ -255,7 +256,7 @@ def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
     return sorted(groups) if len(groups) > 1 and inside == expected else None
 
 
-def describe_cut(links: CutLinks, labels: Sequence[Any], members: int, *, limit: int = 4) -> str:
+def describe_cut(links: CutLinks, labels: Sequence[Label], members: int, *, limit: int = 4) -> str:
     """Describes cut links, such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
     groups = groups_of(links, members)
     if groups is not None:

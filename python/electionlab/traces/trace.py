@@ -21,7 +21,7 @@ import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.labels import Label
+from electionlab._util.labels import Label, NamesNode
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
 from electionlab.actions import Action
@@ -527,7 +527,7 @@ class Trace:
         ax: Axes | None = None,
         start_ms: float | None = None,
         end_ms: float | None = None,
-        nodes: Iterable[int | str] | None = None,
+        nodes: Iterable[Label | NamesNode] | None = None,
         kinds: Iterable[str] | None = None,
         max_messages: int = 2000,
         labels: Literal["auto", "all", "none"] = "auto",
@@ -597,7 +597,7 @@ class Trace:
         ax: Axes | None = None,
         start_ms: float | None = None,
         end_ms: float | None = None,
-        nodes: Iterable[int | str] | None = None,
+        nodes: Iterable[Label | NamesNode] | None = None,
         title: str | None = None,
         legend: bool = True,
         size: Size | None = None,
