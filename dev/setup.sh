@@ -224,7 +224,7 @@ setup_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
 setup_test_packages() {
     once test pip_install pytest pytest-timeout pytest-xdist hypothesis jsonschema \
         lazy_loader numpy tqdm typer matplotlib pandas scipy tomli pyarrow distributed loky kazoo \
-        anywidget ipykernel nbclient nbformat \
+        anywidget ipykernel nbclient nbformat networkx \
         clang-format import-linter ruff mypy pandas-stubs scipy-stubs types-jsonschema types-tqdm
 }
 

@@ -103,7 +103,7 @@ def scene_of(cluster: Cluster) -> Scene:
     quorum = f", quorum {members // 2 + 1} of {members}" if majority else ""
     return Scene(
         NodeMap.of(protocol.topology, labels, members),
-        [nodes[label].kind for label in labels[members:]],
+        [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
         kinds,
         epoch_word(protocol.name),
         f"{protocol.name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms",
