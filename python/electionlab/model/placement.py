@@ -32,7 +32,9 @@ def reading_order(topology: Topology) -> tuple[Label, ...]:
         if not topology.directed:
             neighbours[b].append(a)
     place = {node: at for at, node in enumerate(topology.order)}
-    if max(map(len, neighbours.values())) > 2 or _columns(len(place), _links(topology, place)):
+    # A grid of two rows and two columns is also a cycle, but it is read row by row.
+    is_square = _links(topology, place) == {(0, 1), (0, 2), (1, 3), (2, 3)}
+    if is_square or max(map(len, neighbours.values())) > 2:
         return topology.order
     ends = (node for node in place if len(neighbours[node]) == 1 and not topology.directed)
     walk = [next(ends, topology.order[0])]
