@@ -14,7 +14,7 @@ from typing import Any
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import Node
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.plot import lanes
+from electionlab.plot import lanes, logs
 from electionlab.plot.node_map import NodeMap
 from electionlab.protocols.catalog import epoch_word
 from electionlab.traces import timeline
@@ -87,10 +87,9 @@ def scene_of(cluster: Cluster) -> Scene:
     ids = {label: node for node, label in enumerate(labels, 1)}
     nodes = {label: cluster.node(label) for label in labels}
     if isinstance(protocol, UserProtocol):
-        kinds, majority = list(protocol.messages), protocol.majority
+        kinds = list(protocol.messages)
     else:
         kinds = [message["name"] for message in protocol.about["messages"]]
-        majority = protocol.about["majority"]
     messages = []
     for e in cluster.pending:
         if e.kind == "message":
@@ -100,7 +99,7 @@ def scene_of(cluster: Cluster) -> Scene:
             messages.append(MessageState(kind, ids[e.peer], ids[e.node], progress, refused))
     pairs = itertools.permutations(labels, 2) if len(labels) <= _MAX_CUT_NODES else ()
     count = f"{members} node" + ("s" if members != 1 else "")
-    quorum = f", quorum {members // 2 + 1} of {members}" if majority else ""
+    quorum = _quorum(cluster, list(nodes.values()))
     return Scene(
         NodeMap.of(protocol.topology, labels, members),
         [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
@@ -152,6 +151,17 @@ def scenes_of(
         cut = next((s.links for s in cuts if s.start_ms <= at < s.end_ms), frozenset())
         said = f"{caption}, at {now:.1f} ms"
         yield Scene(node_map, services, kinds, word, said, tuple(nodes), messages, cut)
+
+
+def _quorum(cluster: Cluster, nodes: Sequence[Node]) -> str:
+    """Returns a text such as ", quorum 2 of 3", or "" if no single number describes the quorums."""
+    if cluster.quorum_kind != "majority":
+        return ""
+    configurations = (logs.configuration_of(node.disk) for node in nodes)
+    if any(members and members["old_voters"] for members in configurations):
+        return ", joint quorum"
+    voters = sum(cluster.is_voter(node.node) for node in nodes)
+    return f", quorum {voters // 2 + 1} of {voters}"
 
 
 def _progress(sent_ms: float, due_ms: float, now_ms: float) -> float:
