@@ -14,7 +14,7 @@ from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.conformance.run import Conformance
 from electionlab.logs.roles import RealLeader
 from electionlab.traces.observed import ObservedTrace
-from electionlab.traces.trace import Note, TraceError
+from electionlab.traces.trace import Note, Row, TraceError
 
 __all__ = [
     "Advice",
@@ -32,6 +32,7 @@ __all__ = [
     "ObservedTrace",
     "PendingEvent",
     "RealLeader",
+    "Row",
     "TraceError",
     "UsageWarning",
 ]

@@ -14,6 +14,7 @@ import re
 import shutil
 import struct
 import tempfile
+import warnings
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -90,10 +91,13 @@ def _read_trace(data: bytes) -> bool:
     path = _file("run.jsonl", _with_checksum(data))
     taken = True
     try:
-        trace = el.Trace.load(path)
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "(?s).*opened read-only")
+            trace = el.Trace.load(path)
         assert str(trace).replace("\n", "").isprintable()
         assert repr(trace).isprintable()
         trace.to_frame()
+        taken = "observed" in trace.recipe or not trace.why_read_only
         trace.columns  # noqa: B018
     except ValueError as error:
         taken = _refused(error)

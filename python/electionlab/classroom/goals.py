@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 
 class _View(NamedTuple):
-    """A period from `start_ms` to `end_ms` in which a node keeps the same role and epoch."""
+    """A period from `start_ms` to `end_ms` in which a node keeps the same role and epoch.
+
+    ``node`` is the engine's id, as in the trace's columns.
+    """
 
     node: int
     role: str
@@ -64,10 +67,15 @@ def _epoch(cluster: Cluster) -> str:
     return epoch_word(cluster.protocol.name)
 
 
+def _named(cluster: Cluster, *nodes: int) -> str:
+    """Lists the labels of some of the engine's ids."""
+    return ", ".join(str(cluster.labels[node - 1]) for node in nodes)
+
+
 def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
-    if together and (first := cluster.config["initial_leader"]):
+    if together and (first := cluster.config["initial_leader"]) is not None:
         # The goal counts only if the student's faults caused the split brain. So repeat the run
         # without faults, and check that its split brain is shorter. For example, Bully has two
         # leaders even without faults if its initial leader has a low id.
@@ -81,7 +89,8 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     for before, view in itertools.pairwise(leading):
         if before.end_ms > view.start_ms:
             who = " and ".join(
-                f"node {one.node}" + (f" ({_epoch(cluster)} {one.epoch})" if one.epoch else "")
+                f"node {_named(cluster, one.node)}"
+                + (f" ({_epoch(cluster)} {one.epoch})" if one.epoch else "")
                 for one in sorted((before, view))
             )
             said = f"{who} both lead from {view.start_ms:.3f} ms; total overlap {together:.3f} ms"
@@ -106,7 +115,7 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
     if not split:
         return False, f"no {_epoch(cluster)} with two candidates ended without a winner"
     epoch, nodes = min(split.items())
-    names = ", ".join(map(str, sorted(nodes)))
+    names = _named(cluster, *sorted(nodes))
     said = f"nodes {names} ran for election in {_epoch(cluster)} {epoch} and nobody won"
     return len(split) >= asked, f"{said}; split votes: {len(split)}, required: {asked}"
 
@@ -134,12 +143,14 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
             candidates = [v for v in inside if v.node in group and v.role == "candidate"]
             if not candidates:
                 continue
+            side = _named(cluster, *group)
             if any(v.node in group for v in began):
-                return False, f"{{{', '.join(map(str, group))}}}, a minority, elects a leader"
+                return False, f"{{{side}}}, a minority, elects a leader"
             winners = [v for v in inside if v.role == "leader" and v.node not in group]
-            said = f"node {candidates[0].node} runs for election in the minority {group} and loses"
+            loser = _named(cluster, candidates[0].node)
+            said = f"node {loser} runs for election in the minority [{side}] and loses"
             if winners:
-                return True, f"{said}; node {winners[0].node} leads the others"
+                return True, f"{said}; node {_named(cluster, winners[0].node)} leads the others"
             said += ", but the other side has no leader either"
     return False, said
 
@@ -160,7 +171,8 @@ def _leader_crashes(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, 
         (leads.add if view.role == "leader" else leads.discard)(view.node)
     if not crashes:
         return False, "no node crashes while it leads"
-    first = f"node {crashes[0].node} crashes at {crashes[0].start_ms:.3f} ms while it leads"
+    node = _named(cluster, crashes[0].node)
+    first = f"node {node} crashes at {crashes[0].start_ms:.3f} ms while it leads"
     return len(crashes) >= asked, f"{first}; leader crashes: {len(crashes)}, required: {asked}"
 
 

@@ -43,8 +43,8 @@ class Criterion(NamedTuple):
     """One requirement of a task, and whether a run meets it.
 
     Attributes:
-        name: What it is about: "file", "seed", "protocol", "options", "network", "faults" and the
-            like, or a goal's name.
+        name: What it is about: "file", "version", "seed", "protocol", "options", "network",
+            "faults" and the like, or a goal's name.
         met: Whether the run meets the requirement.
         said: What was found, in words.
     """

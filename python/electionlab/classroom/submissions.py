@@ -21,9 +21,9 @@ from electionlab._util.optional import require
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
-from electionlab.cluster.replay import replayed
+from electionlab.cluster.replay import other_version, replayed
 from electionlab.traces.file_format import read_trace_file
-from electionlab.traces.trace import Trace, TraceError
+from electionlab.traces.trace import Trace, TraceError, VersionError
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -64,6 +64,10 @@ def grade(
 
     The engine replays each file and compares it row by row, so a forged or edited trace earns no
     points. A bad file does not affect the others. Runs that start alike get a hint for the teacher.
+
+    A file that does not replay never passes. If it says that another version of electionlab made
+    it, it misses the criterion "version" instead of "file". That is only the file's own claim, so
+    grade it with that version to find out whether it is honest.
 
     Args:
         paths: Trace files or folders. Folders are searched recursively for ``*.jsonl`` and
@@ -217,13 +221,21 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
         rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
         # A run that already breaks a rule earns no points, so skip the replay.
         if any(not rule.met for rule in rules):
-            return judged(*rules)
+            grade = judged(*rules).grade
+            # Another version may have other defaults, so an honest run can have wrong options.
+            options = any(rule.name == "options" and not rule.met for rule in rules)
+            if options and (other := other_version(trace)):
+                grade = dataclasses.replace(grade, hint=f"{other}, whose defaults may differ")
+            return _Judged(grade)
         cluster = replayed(trace)
         valid = Criterion("file", True, f"replayed, {cluster.event_count} events")
         found = task.judge(cluster, seed=seed)
         return judged(
             valid, *found.criteria, run=found.run, prefixes=_PrefixHashes.of(cluster.trace)
         )
+    except VersionError as error:
+        said = str(error).removeprefix(f"{shown(file.path)}: ")
+        return judged(Criterion("version", False, f"{said}; only that version can verify it"))
     except TraceError as error:
         return refused(str(error).removeprefix(f"{shown(file.path)}: "))
     except OSError as error:

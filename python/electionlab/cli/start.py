@@ -31,12 +31,16 @@ from electionlab.cli.output import (
     print_json,
     print_lines,
     report_run,
+    save_plot,
     write_file,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.replay import load_cluster
+from electionlab.cluster.narration import narrate
+from electionlab.cluster.replay import read_only, replayed
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.traces.file_format import read_trace_file
+from electionlab.traces.trace import ReplayError
 
 #: How long `run` waits after the last fault for all nodes to agree on a leader, in ms. The option
 #: --until overrides this limit.
@@ -192,8 +196,19 @@ def run(
     if _is_file_name(target):
         refuse_options(context, "a trace file", _PROTOCOL, _SCENARIOS)
         check_output_files(plot=plot)
-        replayed = load_cluster(target)
-        report_run(replayed, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
+        file = read_trace_file(target)
+        try:
+            cluster = replayed(file)
+        except ReplayError as error:
+            # The rows can still be shown, but the outcome and the measures need the engine.
+            rows = read_only(file, error)
+            if plot is not None:
+                save_plot(lambda: rows.plot(zoom=True), plot)
+            if not (as_json or quiet):
+                typer.echo("The file does not replay, so nothing has verified these rows.\n")
+                typer.echo("\n".join(narrate(rows, routine=show_routine)))
+            raise
+        report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
     refuse_options(context, "a protocol", _SCENARIOS)
     check_output_files(plot=plot, trace=trace)
     actions = faults.actions()

@@ -44,7 +44,7 @@ from electionlab.protocols.catalog import (
     make_protocol,
     options_by_node,
 )
-from electionlab.traces.trace import Trace
+from electionlab.traces.trace import Trace, changed_by_replay
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -754,7 +754,8 @@ class Cluster(Interventions, _core.Cluster):
         """Replays a trace file and returns the cluster at the end of that run.
 
         Raises:
-            TraceError: The file is truncated, altered, not a trace, or in another format version.
+            TraceError: The file is truncated, altered or not a trace, or it does not replay.
+                `Trace.load` still opens a file that does not replay, read-only.
             ValueError: ``path`` is not a path.
         """
         from electionlab.cluster import replay
@@ -764,8 +765,15 @@ class Cluster(Interventions, _core.Cluster):
     def __reduce__(self) -> tuple[Any, ...]:
         if not self.records:
             raise ValueError("a cluster with record=False cannot be pickled")
-        made_by = (self._recipe(), self.protocol)
-        return type(self)._from_recipe, made_by, self._own_attributes() or None
+        made_by = (self._recipe(), self.protocol, self.fingerprint)
+        return type(self)._unpickled, made_by, self._own_attributes() or None
+
+    @classmethod
+    def _unpickled(cls, recipe: Mapping[str, Any], protocol: Any, fingerprint: int) -> Self:
+        cluster = cls._from_recipe(recipe, protocol)
+        if cluster.fingerprint != fingerprint:
+            raise changed_by_replay("cluster")
+        return cluster
 
     # --- state ------------------------------------------------------------------------------------
 
@@ -816,9 +824,13 @@ class Cluster(Interventions, _core.Cluster):
         if not self.records:
             raise ValueError("trace: a cluster with record=False has no trace")
         about = {
-            "messages": list(self.protocol.messages)
+            "messages": {name: [] for name in self.protocol.messages}
             if isinstance(self.protocol, UserProtocol)
-            else [m["name"] for m in self.protocol.about["messages"]],
+            else {
+                message["name"]: [field["name"] for field in message["fields"]]
+                for message in self.protocol.about["messages"]
+            },
+            "epoch_word": epoch_word(self.protocol.name),
             "timers": list(self.protocol.timers)
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),

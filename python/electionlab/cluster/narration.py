@@ -105,7 +105,7 @@ def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterato
         same = list(group)
         line = lines[same[0]]
         if len(same) > 1:
-            *others, last = (str(columns["peer"][row]) for row in same)
+            *others, last = (str(trace.labels[columns["peer"][row] - 1]) for row in same)
             line = f"{line.removesuffix(f'node {others[0]}')}nodes {', '.join(others)} and {last}"
         yield line
 
@@ -123,12 +123,10 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
     leader = cluster.leader
     return {
         "leader": leader,
-        "epoch": cluster.node(leader).epoch if leader else None,
+        "epoch": cluster.node(leader).epoch if leader is not None else None,
         "acting_leaders": cluster.acting_leaders,
         "agreed": cluster.agreed,
-        "views": {
-            node.node: node.leader or None for node in cluster.nodes.values() if node.role != "down"
-        },
+        "views": {node.node: node.leader for node in cluster.nodes.values() if node.role != "down"},
         "explanation": cluster.explain(),
         "violations": cluster.violations,
         "at_ms": cluster.now,
@@ -162,14 +160,17 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     elif set(outcome["views"].values()) == {leader}:
         lines.append(f"Every live node follows it, but {why}.")
     else:
-        views = ", ".join(f"{n} follows {v or 'nobody'}" for n, v in outcome["views"].items())
+        views = ", ".join(
+            f"{node} follows {'nobody' if followed is None else followed}"
+            for node, followed in outcome["views"].items()
+        )
         lines.append(f"Live nodes do not all agree: {views}")
     return lines + [_violation_line(violation, word) for violation in outcome["violations"]]
 
 
 def _violation_line(violation: Mapping[str, Any], word: str) -> str:
     nodes = f"node {violation['node']}"
-    if violation["other"]:
+    if violation["other"] is not None:
         nodes = f"nodes {violation['node']} and {violation['other']}"
     epoch = f", {word} {violation['epoch']}" if violation["epoch"] else ""
     return f"BROKEN: {violation['invariant']}, {nodes}{epoch}, at {violation['at_ms']:.3f} ms"

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import io
 import os
+import warnings
 from typing import Any
 
 from electionlab import _core
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, shown
+from electionlab._util.validation import user_stacklevel
 from electionlab.cluster.cluster import Cluster
+from electionlab.model.user_protocol import UserProtocol
 from electionlab.traces.file_format import TraceFile, read_trace_file
 from electionlab.traces.observed import ObservedTrace
-from electionlab.traces.trace import Trace, TraceError
+from electionlab.traces.read_only import SavedTrace, checked_about
+from electionlab.traces.trace import ReplayError, Trace, TraceError, VersionError, source_hash
 
 
 def load_trace(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
@@ -19,7 +23,27 @@ def load_trace(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
     file = read_trace_file(path)
     if "observed" in file.header:
         return ObservedTrace.of(file, protocol=protocol)
-    return replayed(file, protocol=protocol).trace
+    try:
+        return replayed(file, protocol=protocol).trace
+    except ReplayError as error:
+        trace = read_only(file, error)
+    warnings.warn(
+        f"{file.name} is opened read-only, and its rows are unverified: {trace.why_read_only}",
+        stacklevel=user_stacklevel(),
+    )
+    return trace
+
+
+def read_only(file: TraceFile, error: ReplayError) -> Trace:
+    """Opens a file whose replay has failed with ``error`` as a read-only trace.
+
+    Raises:
+        TraceError: The file is malformed.
+    """
+    try:
+        return SavedTrace(file, str(error).removeprefix(f"{file.name}: "))
+    except ValueError as malformed:
+        raise TraceError(f"{error}; nor can it be read: {shown(malformed)}") from None
 
 
 def load_cluster(
@@ -36,7 +60,7 @@ def load_cluster(
         cluster_type: `electionlab.Cluster`, or a class derived from it.
 
     Raises:
-        TraceError: As for ``Trace.load``.
+        TraceError: As for ``Trace.load``, and also if the file does not replay.
     """
     return replayed(read_trace_file(path), protocol=protocol, cluster_type=cluster_type)
 
@@ -49,6 +73,10 @@ def replayed(
     The replayed rows are compared with the file while the replay is still running. A forged file is
     therefore rejected early, so it cannot cause much more work than a genuine file of the same
     size.
+
+    Raises:
+        ReplayError: The file is intact, but does not replay.
+        TraceError: The file contradicts itself or exceeds the limits, or ``protocol`` is wrong.
     """
     recipe = _recipe(file)
     limit = ReplayLimit(len(file.rows))
@@ -56,15 +84,44 @@ def replayed(
     try:
         cluster = limit.run(cluster_type._from_recipe, recipe, protocol, comparison.poll)
         limit.run(comparison.end, cluster)
-    except TraceError:
-        raise
     except UntrustedFileError as error:
         raise TraceError(f"{file.name}: {error}") from None
-    except KeyError as error:
-        raise TraceError(f"{file.name}: cannot be replayed: {error} is missing") from error
     except Exception as error:
-        raise TraceError(f"{file.name}: cannot be replayed: {shown(error)}") from error
+        what = f"{error} is missing" if isinstance(error, KeyError) else shown(error)
+        asked = [recipe["protocol"].get(entry) for entry in ("name", "in_python")]
+        own = isinstance(protocol, UserProtocol)
+        if protocol is not None and asked != [getattr(protocol, "name", None), own]:
+            raise TraceError(f"{file.name}: cannot be replayed: {what}") from error
+        raise _replay_error(file, what) from error
     return cluster
+
+
+def other_version(file: TraceFile) -> str | None:
+    """Says which other version a file claims to come from. Returns None if it names this one."""
+    theirs = file.header.get("engine"), file.header.get("source_hash")
+    ours = _core.__version__, source_hash()
+    if theirs == ours and source_hash():
+        return None
+    said, this = (
+        f"{shown(number, 40)} (sources {shown(sources or 'unknown', 40)})"
+        for number, sources in (theirs, ours)
+    )
+    return f"the file says it was made by electionlab {said}, and this is {this}"
+
+
+def _replay_error(file: TraceFile, what: str) -> ReplayError:
+    """Builds the error for an intact file that does not replay, and claims only what is known.
+
+    The same sources always give the same run. So a file that names these sources is not what they
+    wrote, unless the run also depended on a user's protocol. A file that names other sources may be
+    honest, but anyone can write that into a file.
+    """
+    asked = file.header["protocol"]
+    if asked.get("in_python") or asked.get("library"):
+        return ReplayError(f"{file.name}: cannot be replayed: {what}")
+    if other := other_version(file):
+        return VersionError(f"{file.name}: {other}, which cannot replay it: {what}")
+    return ReplayError(f"{file.name}: altered: it names this version, but does not replay: {what}")
 
 
 def _recipe(file: TraceFile) -> dict[str, Any]:
@@ -89,6 +146,10 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
     # rows.
     if header["events"] > rows:
         raise TraceError(f"{name}: altered: {header['events']} events in {rows} rows")
+    try:
+        checked_about(header)
+    except ValueError as error:
+        raise TraceError(f"{name}: altered: {shown(error)}") from None
     return {k: header[k] for k in ("protocol", "config", "journal", "events", "end_ns")}
 
 
@@ -118,17 +179,12 @@ class _Comparison:
         trace = cluster.trace
         self._compare(trace)
         if self._rows.read(1) or trace.hash != self._file.header["hash"]:
-            raise TraceError(f"{self._file.name}: altered: its rows do not match the replay")
+            raise ValueError("its rows do not match the replay")
 
     def _compare(self, trace: Trace) -> None:
         for made in trace.row_lines(self._compared):
             if self._rows.readline() != made.encode() + b"\n":
-                raise TraceError(
-                    f"{self._file.name}: line {self._compared + 2} does not match the replay: the "
-                    "file was altered or written by another engine (it says "
-                    f"{shown(repr(self._file.header.get('engine')), 40)}, this is "
-                    f"{_core.__version__!r})"
-                )
+                raise ValueError(f"line {self._compared + 2} does not match the replay")
             self._compared += 1
             if self._compared % 1000 == 0:
                 self._limit.check()

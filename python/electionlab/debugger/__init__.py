@@ -17,7 +17,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.observed import saved_run
 from electionlab.debugger.page import View, checked_view, page_of, write_page
 from electionlab.debugger.session import Positions, Session
-from electionlab.traces.observed import ObservedTrace
+from electionlab.traces.read_only import ReadOnlyTrace
 from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ def html_of(
     trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
 ) -> str:
     """Returns the HTML of a standalone page for a run. The options are those of `Session`."""
-    if isinstance(trace, ObservedTrace):
+    if isinstance(trace, ReadOnlyTrace):
         run = saved_run(trace, title, **options)
     else:
         run = Session(trace.replay(), **options).saved(title)

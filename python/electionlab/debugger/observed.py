@@ -1,4 +1,4 @@
-"""Prepares a trace of a real system for display in a standalone HTML page.
+"""Prepares a read-only trace, such as one of a real system, for display in a standalone HTML page.
 
 The engine cannot replay such a trace, so this module builds the cluster's states from the trace
 rows. The output has the same format as a debugger session's reply to the request "record" (see
@@ -7,15 +7,18 @@ rows. The output has the same format as a debugger session's reply to the reques
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import itertools
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from electionlab.debugger.page import SavedRun, appearance_of
+from electionlab.debugger.page import SavedRun, appearance_of, name_of
 from electionlab.debugger.session import Positions, checked_bookmarks, places_of
 from electionlab.traces.observed import ObservedTrace
+from electionlab.traces.read_only import ReadOnlyTrace
+from electionlab.traces.timeline import cut_spans
 
 Row = dict[str, Any]
 _UNSEEN: Row = {
@@ -25,12 +28,12 @@ _UNSEEN: Row = {
 
 
 def saved_run(
-    trace: ObservedTrace,
+    trace: ReadOnlyTrace,
     title: str | None,
     positions: Positions | None = None,
     bookmarks: Mapping[str, int] | None = None,
 ) -> SavedRun:
-    """Converts a real system's trace to the data that a standalone HTML page needs.
+    """Converts a read-only trace to the data that a standalone HTML page needs.
 
     The arguments are those of `Trace.to_html`.
     """
@@ -42,10 +45,12 @@ def saved_run(
     for step, event in enumerate(events, start=1):
         for row in event:
             row["step"] = step
+    seed = None if isinstance(trace, ObservedTrace) else str(trace.seed)
     about = {
         "protocol": trace.protocol, "epoch_word": trace.epoch_word, "members": trace.nodes,
-        "actors": trace.actors, "seed": None, "quorum": trace.nodes // 2 + 1, "timers": [],
-        "kinds": ["member"] * trace.nodes + trace.recipe["observed"]["services"], "commands": [],
+        "actors": trace.actors, "seed": seed, "quorum": trace.nodes // 2 + 1,
+        "timers": trace.timers,
+        "kinds": ["member"] * trace.nodes + trace._about["services"], "commands": [],
         "chunk": 256, "by_hand": False, "positions": places_of(trace, positions),
         "labels": list(trace.labels),
         "topology": dataclasses.asdict(trace.topology.renamed(ids, ids.values())),
@@ -54,12 +59,13 @@ def saved_run(
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
     head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}
     head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
-    lines = itertools.chain([head | {"bookmarks": marks}], rows, _states(events, trace.actors))
-    if title is None:
+    lines = itertools.chain([head | {"bookmarks": marks}], rows, _states(events, trace))
+    if title is None and isinstance(trace, ObservedTrace):
         names = enumerate(trace.recipe["observed"].get("names", ()), start=1)
         server = str(trace.system.get("server", trace.protocol))
         title = ", ".join([server, *(f"node {node} is {name}" for node, name in names)])
-    return SavedRun(title, trace, "".join(json.dumps(line) + "\n" for line in lines))
+    recording = "".join(json.dumps(line) + "\n" for line in lines)
+    return SavedRun(name_of(trace) if title is None else title, trace, recording)
 
 
 def _timeline(rows: Sequence[Row]) -> Row:
@@ -89,12 +95,13 @@ def _timeline(rows: Sequence[Row]) -> Row:
     }
 
 
-def _states(events: Sequence[list[Row]], actors: int) -> Iterator[Row]:
+def _states(events: Sequence[list[Row]], trace: ReadOnlyTrace) -> Iterator[Row]:
     """Yields the cluster's state before the first event and after each event.
 
     The same dict is updated and yielded every time, so use each state before asking for the next.
     """
-    nodes = {str(node): dict(_UNSEEN) for node in range(1, actors + 1)}
+    nodes = {str(node): dict(_UNSEEN) for node in range(1, trace.actors + 1)}
+    spans = collections.deque(cut_spans(trace))
     pending: dict[str, Row] = {}
     state: Row = {
         "event": 0,
@@ -127,4 +134,9 @@ def _states(events: Sequence[list[Row]], actors: int) -> Iterator[Row]:
                 }  # fmt: skip
             else:
                 pending.pop(f"m{message}", None)
+        # The last span may end with the trace, without having been healed.
+        while spans and spans[0].end_ms <= state["now"] and spans[0].end_ms < trace.end_ms:
+            spans.popleft()
+        links = spans[0].links if spans and spans[0].start_ms <= state["now"] else ()
+        state["cuts"] = [f"{a} {b}" for a, b in sorted(links)]
         yield state

@@ -8,13 +8,12 @@ import gzip
 import hashlib
 import html
 import json
-import os
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal, cast, get_args
 
 from electionlab import _core
+from electionlab._util.files import write_atomically
 from electionlab._util.palette import ROLES, TERMS, kind_styles
 from electionlab.traces.trace import Trace
 
@@ -58,6 +57,8 @@ class SavedRun:
         protocol = self.trace.recipe["protocol"]
         if "observed" in self.trace.recipe:
             return "it shows a real system"
+        if self.trace.why_read_only:
+            return "its file does not replay, so nothing has verified it"
         if protocol["in_python"]:
             return "its protocol is written in Python"
         return "its protocol was loaded from a library" if protocol.get("library") else ""
@@ -160,7 +161,4 @@ def _digest(text: str) -> str:
 
 def write_page(target: Path, text: str) -> None:
     """Writes an HTML page to ``target``. An existing file is replaced atomically."""
-    with tempfile.TemporaryDirectory(dir=target.parent, prefix=".page-") as folder:
-        part = Path(folder, "part")
-        part.write_text(text, encoding="utf-8", newline="\n")
-        os.replace(part, target)
+    write_atomically(target, [text])

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from electionlab import _core
-from electionlab._util.optional import require
+from electionlab.traces import tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -28,9 +28,6 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
 
     See `electionlab.Trace.acknowledged` for the details.
     """
-    require("pandas")
-    import pandas as pd
-
     if trace.protocol not in ("raft", "raft_with_workload"):
         raise ValueError(
             f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_with_workload'"
@@ -106,8 +103,9 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
             open_span[node] = (begin, until)
     for node in sorted(open_span):
         close(node, end)
-    frame = pd.DataFrame(sorted(spans), columns=["from_ms", "to_ms", "node", "epoch"])
-    return frame.astype({"from_ms": float, "to_ms": float, "node": "int64", "epoch": "int64"})
+    lines = [(begin, until, trace.labels[n - 1], term) for begin, until, n, term in sorted(spans)]
+    types = {"from_ms": "float64", "to_ms": "float64", "node": tables.NODE, "epoch": "int64"}
+    return tables.table(trace, lines, types)
 
 
 def acknowledged_share(trace: Trace, *, within_ms: float) -> float:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from electionlab._util.optional import require
+from electionlab.traces import tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from electionlab.traces.trace import Note, Trace
 
 _COLUMNS = {
-    "id": "int64", "asked_ms": "float64", "answered_ms": "float64", "node": "int64",
+    "id": "int64", "asked_ms": "float64", "answered_ms": "float64", "node": tables.NODE,
     "request": "str", "value": "object", "outcome": "str", "entry": "Int64",
 }  # fmt: skip
 #: A node writes a note into the trace for each client request that it receives. This table maps the
@@ -74,9 +74,6 @@ def _take_answered(pending: dict[int, list[Row]], note: Note) -> list[Row]:
 
 def answers(trace: Trace) -> pd.DataFrame:
     """Returns the client requests of a run and their outcomes; see `electionlab.Trace.answers`."""
-    require("pandas")
-    import pandas as pd
-
     if trace.protocol.removesuffix("_with_workload") != "raft_log":
         raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log'")
     columns, kinds = trace.columns, trace.row_kinds
@@ -120,4 +117,4 @@ def answers(trace: Trace) -> pd.DataFrame:
             row.update(answered_ms=now, outcome=outcome, entry=fields.get("index"))
             if (request, outcome) == ("read", "applied"):
                 reads.append(row)
-    return pd.DataFrame(rows, columns=list(_COLUMNS), dtype=object).astype(_COLUMNS)
+    return tables.table(trace, [[row.get(name) for name in _COLUMNS] for row in rows], _COLUMNS)

@@ -7,7 +7,7 @@ import os
 from typing import Any, NamedTuple
 
 from electionlab._util import untrusted
-from electionlab.traces.trace import FORMAT, VERSION, TraceError
+from electionlab.traces.trace import FORMAT, VERSION, TraceError, VersionError
 
 
 class TraceFile(NamedTuple):
@@ -51,10 +51,11 @@ def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
         raise TraceError(f"{name}: not a trace: the first line is not a JSON object")
     if header.get("format") != FORMAT:
         raise TraceError(f"{name}: not a trace: the first line does not say {FORMAT!r}")
-    if header.get("version") != VERSION:
-        version = untrusted.shown(repr(header.get("version")), 40)
-        raise TraceError(
-            f"{name}: the file has format version {version}; electionlab reads version {VERSION}"
+    if (version := header.get("version")) != VERSION:
+        later = type(version) is int and version > VERSION
+        raise (VersionError if later else TraceError)(
+            f"{name}: the file has format version {untrusted.shown(repr(version), 40)}; "
+            f"electionlab reads version {VERSION}"
         )
     end = data.rfind(b"\n", 0, -1) + 1
     try:

@@ -1,4 +1,4 @@
-"""Extracts the data for plots from a trace: roles, cut links and messages over time.
+"""Extracts the data for plots and tables from a trace: roles, cut links and messages over time.
 
 Everything is computed from the trace's rows; times are milliseconds of simulated time. Nodes are
 the engine's ids, as in ``trace.columns``, so ``trace.labels[node - 1]`` is a node's label.
@@ -6,16 +6,21 @@ the engine's ids, as in ``trace.columns``, so ``trace.labels[node - 1]`` is a no
 
 from __future__ import annotations
 
+import collections
 import dataclasses
+import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.labels import Label
-from electionlab.traces.trace import Trace
+from electionlab._util.validation import meant
+
+if TYPE_CHECKING:
+    from electionlab.traces.trace import Trace
 
 CutLinks = frozenset[tuple[int, int]]
 
@@ -56,6 +61,7 @@ class Flight:
     """The journey of one message (or of one duplicate) from its sender to its receiver.
 
     Attributes:
+        message: The message's number, which its duplicates share.
         kind: The index of the message's kind in `Trace.message_kinds`.
         sender: The sending node.
         receiver: The receiving node.
@@ -66,8 +72,10 @@ class Flight:
         fate: "delivered", "flying", or why it was lost.
         way: The fraction of the distance to the receiver that it covered, or NaN if that is
             unknown.
+        queued: Whether a "flying" message has in fact arrived, and is queued at its receiver.
     """
 
+    message: int
     kind: int
     sender: int
     receiver: int
@@ -76,6 +84,7 @@ class Flight:
     handled_ms: float
     fate: str
     way: float = 1.0
+    queued: bool = False
 
 
 def actor_names(trace: Trace) -> list[str]:
@@ -113,6 +122,42 @@ def role_spans(trace: Trace) -> list[RoleSpan]:
         if trace.end_ms > since:
             spans.append(RoleSpan(node, role, since, trace.end_ms))
     return sorted(spans, key=lambda s: (s.node, s.start_ms))
+
+
+@dataclasses.dataclass
+class Reign:
+    """A period in which a member acts as leader in one epoch; see `electionlab.Trace.leaders`.
+
+    The rows are indices into the trace. The defaults describe a reign that has not ended.
+    """
+
+    node: int
+    epoch: int
+    start_ms: float
+    start_row: int
+    end_ms: float = math.nan
+    end_row: int = -1
+    end_step: int = -1
+    ended: str | None = None
+
+
+def reigns(trace: Trace) -> list[Reign]:
+    """Returns the reigns of a run in the order in which they begin."""
+    c, roles = trace.columns, trace.roles
+    endings = {"down": "crashed", "paused": "paused", "leader": f"new {trace.epoch_word}"}
+    found: list[Reign] = []
+    acting: dict[int, Reign] = {}
+    for row in _rows(trace, "view").tolist():
+        node, role, at = int(c["node"][row]), roles[c["role"][row]], int(c["time_ns"][row]) / 1e6
+        epoch = int(c["epoch"][row])
+        if node in acting and (role, epoch) != ("leader", acting[node].epoch):
+            reign = acting.pop(node)
+            reign.end_ms, reign.end_row, reign.end_step = at, row, int(c["step"][row])
+            reign.ended = endings.get(role, "stepped down")
+        if role == "leader" and node not in acting and node <= trace.nodes:
+            acting[node] = Reign(node, epoch, at, row)
+            found.append(acting[node])
+    return found
 
 
 def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
@@ -297,7 +342,7 @@ def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
     chosen = list(kinds)
     for name in chosen:
         if name not in names:
-            raise ValueError(f"kinds: {name!r} is not one of {', '.join(names) or 'none at all'}")
+            raise ValueError(f"kinds: {name!r}: {meant(name, names)}")
     return {number for number, name in enumerate(names) if name in chosen}
 
 
@@ -349,11 +394,17 @@ class _QueuedMessages:
 
 @dataclasses.dataclass
 class _Sent:
+    message: int
     at_ns: int
     due_ns: list[int]
     kind: int
     sender: int
     receiver: int
+
+    def flight(self, end_ms: float, fate: str, way: float = 1.0, queued: bool = False) -> Flight:
+        """Returns the flight of a copy that was not delivered."""
+        ends = self.sender, self.receiver, self.at_ns / 1e6, end_ms
+        return Flight(self.message, self.kind, *ends, math.nan, fate, way, queued)
 
 
 def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
@@ -379,7 +430,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     for kind, at, message, message_kind, node, peer, other, detail in zip(*picked, strict=True):
         what = names[kind]
         if what == "send":
-            entry = sent.setdefault(message, _Sent(at, [], message_kind, node, peer))
+            entry = sent.setdefault(message, _Sent(message, at, [], message_kind, node, peer))
             if other >= 0:
                 entry.due_ns.append(other)
         elif what == "wait":
@@ -387,29 +438,70 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
         elif what == "deliver":
             arrived = waiting.take(message, at)
             left = min(other if other >= 0 else at, arrived)
-            found.append(
-                Flight(message_kind, peer, node, left / 1e6, arrived / 1e6, at / 1e6, "delivered")
-            )
+            times = left / 1e6, arrived / 1e6, at / 1e6
+            found.append(Flight(message, message_kind, peer, node, *times, "delivered"))
             _remove_in_flight(sent.get(message), arrived)
         else:
-            start = sent.get(message) or _Sent(at, [], message_kind, peer, node)
+            start = sent.get(message) or _Sent(message, at, [], message_kind, peer, node)
             due = start.due_ns[0] if start.due_ns else -1
-            losses.append((start, at, reasons[detail], waiting.drop(message), due))
+            # Only a crash loses a queued message. Any other loss concerns a copy in flight.
+            queued_at = waiting.drop(message) if reasons[detail] == "receiver_down" else None
+            losses.append((start, at, reasons[detail], queued_at, due))
             _remove_in_flight(sent.get(message), at)
     found += _lost(losses, found, trace.end_ms)
     for message, arrived in waiting.left():
-        s = sent[message]
-        _remove_in_flight(s, arrived)
-        found.append(
-            Flight(s.kind, s.sender, s.receiver, s.at_ns / 1e6, arrived / 1e6, np.nan, "flying")
-        )
-    for s in sent.values():
-        for due in s.due_ns:
-            found.append(
-                Flight(s.kind, s.sender, s.receiver, s.at_ns / 1e6, due / 1e6, np.nan, "flying")
-            )
+        if s := sent.get(message):
+            _remove_in_flight(s, arrived)
+            found.append(s.flight(arrived / 1e6, "flying", queued=True))
+    found += [s.flight(due / 1e6, "flying") for s in sent.values() for due in s.due_ns]
     last = trace.end_ms if end_ms is None else end_ms
     return sorted((f for f in found if f.sent_ms <= last), key=lambda f: (f.sent_ms, f.end_ms))
+
+
+class Message(NamedTuple):
+    """One message, however often the network duplicated it; see `electionlab.Trace.messages`.
+
+    ``row`` is the index of the trace row in which it is sent.
+    """
+
+    row: int
+    number: int
+    kind: str
+    sender: int
+    receiver: int
+    sent_ms: float
+    delivered_ms: float
+    fate: str
+    reason: str | None
+    deliveries: int
+
+
+def messages(trace: Trace, kinds: Iterable[str] | None = None) -> list[Message]:
+    """Returns the messages of some kinds, or of all kinds, in order of sending."""
+    c, names, wanted = trace.columns, trace.message_kinds, chosen_kinds(trace, kinds)
+    copies = collections.defaultdict(list)
+    for flight in flights(trace):
+        copies[flight.message].append(flight)
+    rows = _rows(trace, "send")
+    rows = rows[np.isin(c["message_kind"][rows], list(wanted))]
+    picked = [c[n][rows].tolist() for n in ("message", "message_kind", "node", "peer", "time_ns")]
+    found: dict[int, Message] = {}
+    for row, number, kind, sender, receiver, at in zip(rows.tolist(), *picked, strict=True):
+        # The action "duplicate" writes a second row with the same number.
+        if number not in found:
+            sent = row, number, names[kind], sender, receiver, at / 1e6
+            found[number] = Message(*sent, *_outcome(copies[number]))
+    return list(found.values())
+
+
+def _outcome(copies: Sequence[Flight]) -> tuple[float, str, str | None, int]:
+    """Returns (first delivery in ms, fate, reason of loss, deliveries) for a message's copies."""
+    if handled := [copy.handled_ms for copy in copies if copy.fate == "delivered"]:
+        return min(handled), "delivered", None, len(handled)
+    if queued := [copy.queued for copy in copies if copy.fate == "flying"]:
+        return math.nan, "queued" if any(queued) else "in flight", None, 0
+    # A log of a real system may show a message that is sent, and nothing more about it.
+    return (math.nan, "lost", copies[-1].fate, 0) if copies else (math.nan, "unknown", None, 0)
 
 
 #: The names of the message fields that say whether a request was granted or refused.
@@ -476,7 +568,7 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
             way = min(0.95, max(0.05, (at - sent) / (end - sent)))
         elif reason == "sender_crashed":
             end = sent + median_ms
-        flights.append(Flight(s.kind, s.sender, s.receiver, sent, end, np.nan, reason, way))
+        flights.append(s.flight(end, reason, way))
     return flights
 
 

@@ -2,31 +2,32 @@
 
 A trace file is in JSON Lines format. The first line is a header with everything that a replay
 needs. Each further line is one row of the trace, and the last line holds a checksum. Loading a file
-replays the run and compares every row, so a loaded trace is exact.
+replays the run and compares every row, so a loaded trace is exact. A file that does not replay
+opens read-only; see `read_only`.
 """
 
 from __future__ import annotations
 
 import dataclasses
+import functools
 import hashlib
 import html
 import json
 import os
-import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, overload
 
 import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
+from electionlab._util.files import write_atomically
 from electionlab._util.labels import Label, NamesNode
-from electionlab._util.optional import require
-from electionlab._util.validation import path_of, whole_number
+from electionlab._util.validation import meant, path_of, whole_number
 from electionlab.actions import Action
 from electionlab.model.topology import Topology
-from electionlab.traces import availability, client_history
+from electionlab.traces import availability, client_history, tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -39,12 +40,80 @@ FORMAT = "electionlab-trace"
 VERSION = 1
 _ROW_KINDS = _core.row_kinds
 _ROLES = _core.roles
-_DROPS = _core.drop_reasons
-_ACTIONS = _core.action_kinds
+#: The kinds of rows with which an event begins.
+STARTS_EVENT = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
+#: The keys that a row can have, and the types of their values.
+ROW_TYPES: dict[str, tuple[type, ...]] = {
+    **dict.fromkeys(("step", "time_ns", "epoch", "message", "other_ns"), (int,)),
+    **dict.fromkeys(("kind", "role", "message_kind", "timer", "reason", "action"), (str,)),
+    **dict.fromkeys(("note", "invariant", "text"), (str,)),
+    **dict.fromkeys(("node", "peer", "leader"), (int, str, type(None))),
+    "fields": (dict,),
+    "node_fields": (list,),
+}
+#: The endings of file names that promise another format, and the calls that write that format.
+_OTHER_FORMATS = {
+    ".html .htm": "trace.to_html(path)",
+    ".gif": "trace.animate(path)",
+    ".svg": "trace.animate(path) or trace.plot().figure.savefig(path)",
+    ".png .pdf .jpg .jpeg": "trace.plot().figure.savefig(path)",
+    ".mmd .md": "trace.to_mermaid(path)",
+    ".csv .tsv .parquet .xlsx": "the table from trace.to_frame()",
+    ".pkl .pickle": "the module pickle",
+    ".zip .bz2 .xz .zst": "a name that ends in .jsonl.gz",
+}
+
+
+@functools.cache
+def source_hash() -> str:
+    """Returns the hash of the sources from which the package was built, or "" if it is unknown.
+
+    It tells apart the many commits that share one version number.
+    """
+    file = Path(_core.__file__).parent / "lib" / "source_hash.txt"
+    return file.read_text(encoding="ascii") if file.is_file() else ""
 
 
 class TraceError(ValueError):
-    """Raised if a trace file is truncated, altered, not a trace, or of an unknown version."""
+    """Raised if a trace file is truncated, altered or not a trace, or if it does not replay."""
+
+
+class ReplayError(TraceError):
+    """Raised if a trace file is intact, but this version does not reproduce its run."""
+
+
+class VersionError(ReplayError):
+    """Raised if a trace file does not replay, and says that another version wrote it."""
+
+
+class Row(dict[str, Any]):
+    """One row of a trace: a dictionary whose keys are attributes too.
+
+    The keys are those of a line in a trace file, and ``text``. A row omits the keys that do not
+    apply to it. As attributes they are None, except for ``fields``, which is empty. There are also
+    the attributes ``time_ms`` and the protocol's word for ``epoch``, such as ``term``.
+    """
+
+    __slots__ = ("_epoch_word",)
+
+    def __init__(self, entry: Mapping[str, Any], epoch_word: str = "epoch") -> None:
+        super().__init__(entry)
+        self._epoch_word = epoch_word
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Row, (dict(self), self._epoch_word)
+
+    def __getattr__(self, name: str) -> Any:
+        if name == "time_ms":
+            return self["time_ns"] / 1e6
+        if name == "fields":
+            return self.get(name, {})
+        if name in ROW_TYPES or name == self._epoch_word:
+            return self.get(name if name in ROW_TYPES else "epoch")
+        if name in self.fields:
+            raise AttributeError(f"Row has no attribute {name!r}: write row.fields[{name!r}]")
+        known = meant(name, [*ROW_TYPES, "time_ms"], "it has")
+        raise AttributeError(f"Row has no attribute {name!r}: {known}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,13 +143,19 @@ class Note:
 class Trace:
     """The event log of a simulated run, from its start to the moment the trace was taken.
 
+    A trace is a sequence of rows: ``trace[-1]`` is the last `Row`, a slice gives a list, and a loop
+    makes one row at a time. `messages`, `votes` and `leaders` answer common questions as tables.
+
     Attributes:
         protocol: The protocol's name.
         nodes: The number of members.
         actors: The number of members plus services.
         seed: The seed of the run.
         recipe: A dictionary with everything that is needed to replay the run.
+        why_read_only: Why the trace cannot be replayed, or None if it can; see `load`.
     """
+
+    why_read_only: str | None = None
 
     def __init__(self, core: _core.Trace, recipe: dict[str, Any], about: dict[str, Any]) -> None:
         self._core = core
@@ -93,6 +168,31 @@ class Trace:
 
     def __len__(self) -> int:
         return len(self._core)
+
+    def __iter__(self) -> Iterator[Row]:
+        return map(self._row, range(len(self)))
+
+    @overload
+    def __getitem__(self, index: SupportsIndex) -> Row: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Row]: ...
+    def __getitem__(self, index: Any) -> Row | list[Row]:
+        if isinstance(index, slice):
+            return [self._row(row) for row in range(len(self))[index]]
+        if isinstance(index, str):
+            raise TypeError(
+                f"trace[{index!r}]: a trace is indexed by row number; trace.to_frame() has columns "
+                "by name, and trace.messages(kind) has the messages of one kind"
+            )
+        return self.row(index)
+
+    def _row(self, index: int) -> Row:
+        return Row(self._core.entry(index), self.epoch_word)
+
+    @property
+    def epoch_word(self) -> str:
+        """The protocol's word for an epoch, such as "term". Tables have a column of this name."""
+        return str(self._about["epoch_word"])
 
     @property
     def columns(self) -> dict[str, npt.NDArray[Any]]:
@@ -223,10 +323,7 @@ class Trace:
                 role, leader or epoch, and the nodes' reasons.
         """
         kinds = self.columns["kind"]
-        leading = {
-            _ROW_KINDS.index(k)
-            for k in ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
-        }
+        leading = {_ROW_KINDS.index(kind) for kind in STARTS_EVENT}
         for row in range(len(self)):
             if details or kinds[row] in leading:
                 yield self._core.line(row)
@@ -268,7 +365,7 @@ class Trace:
         """
         return self._core.hash()
 
-    def row(self, index: int) -> dict[str, Any]:
+    def row(self, index: int) -> Row:
         """Returns one trace row as a dictionary, with names such as "leader" instead of codes.
 
         If the row has a description in words, the key ``text`` holds that description.
@@ -282,64 +379,102 @@ class Trace:
             raise ValueError(f"index={index!r}: must be a whole number from {-size} to {size - 1}")
         if not -size <= index < size:
             raise IndexError(f"row {index} of a trace with {size} rows")
-        entry: dict[str, Any] = self._core.entry(index)
-        return entry
+        return self._row(index)
 
     def to_frame(self) -> pd.DataFrame:
-        """Returns the trace as a pandas DataFrame.
+        """Returns the rows as a pandas DataFrame. For the fields of messages, see `messages`.
 
         Returns:
             A table with the columns step, time_ms, kind, node, peer, message, message_kind, timer,
-            reason, action, role, leader, epoch, sent_ms, due_ms, note, text. Times are milliseconds
-            since the start. Names (kind, message_kind, timer, reason, action, role) are categories.
-            ``note`` is the id of the row's note. Missing values are NaN in names and times, 0 in
-            node, peer and leader, -1 in message, and "" in note and text.
+            reason, action, role, leader, epoch, sent_ms, due_ms, note, text. As in every table,
+            epoch is also there under `epoch_word`, such as term. Times are milliseconds since the
+            start. Names (kind, message_kind, timer, reason, action, role) are categories, and node,
+            peer and leader hold labels. ``note`` is the id of the row's note. What does not apply
+            is a missing value, except for -1 in message, 0 in epoch, and "" in note and text.
         """
-        import numpy as np
+        return tables.rows(self)
 
-        require("pandas")
-        import pandas as pd
+    def messages(self, kind: str | None = None) -> pd.DataFrame:
+        """Returns a table of the messages, with their fields and their fate.
 
-        c = self.columns
-        kinds = c["kind"]
+        Args:
+            kind: One of `message_kinds`, such as "VoteReply". By default, all messages.
 
-        def names(column: npt.NDArray[Any], values: list[str]) -> pd.Categorical[str]:
-            codes: list[int] = column.tolist()
-            return pd.Categorical.from_codes(codes, categories=pd.Index(values, dtype="str"))
+        Returns:
+            One row per message, in order of sending. The columns are message (its number), kind,
+            sender, receiver, sent_ms (when the handler sent it), delivered_ms (when the receiver
+            first handled it), fate, reason, deliveries, and one for each field. A field whose name
+            is taken gets the prefix ``field_``.
 
-        def detail(kind: str) -> npt.NDArray[Any]:
-            return np.where(kinds == _ROW_KINDS.index(kind), c["detail"].astype(np.int64), -1)
+            ``fate`` is "delivered", "lost", "queued" (at a paused or busy receiver) or "in flight"
+            (which includes waiting for the sender's disk). ``reason`` says why it was lost: "loss",
+            "cut", "receiver_down", "sender_crashed" or "by_hand". A duplicated message still has
+            one row. It is delivered if any copy is, and ``deliveries`` counts the copies that were.
+            A copy that the network made by chance enters the trace only when it arrives.
 
-        other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
-        sends = kinds == _ROW_KINDS.index("send")
-        arrives = (c["message"] >= 0) & ~sends
-        # Find each row's note id, such as "grants_vote". The id depends only on the code in the
-        # column `text`, so decode just one row per code.
-        examples = {code: row for row, code in enumerate(c["text"].tolist())}
-        ids = {code: self.row(row).get("note", "") for code, row in examples.items()}
-        return pd.DataFrame(
-            {
-                "step": np.array(c["step"]),
-                "time_ms": c["time_ns"] / 1e6,
-                "kind": names(kinds, _ROW_KINDS),
-                "node": np.array(c["node"]),
-                "peer": np.array(c["peer"]),
-                "message": np.array(c["message"]),
-                "message_kind": names(c["message_kind"], self.message_kinds),
-                "timer": names(c["timer"], self.timers),
-                # Drop reason 0 means "no reason". Subtracting 1 turns it into -1, which pandas
-                # treats as a missing value.
-                "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),
-                "action": names(detail("action"), _ACTIONS),
-                "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), _ROLES),
-                "leader": np.array(c["leader"]),
-                "epoch": np.array(c["epoch"]),
-                "sent_ms": np.where(arrives, other, np.nan),
-                "due_ms": np.where(sends, other, np.nan),
-                "note": pd.Series([ids[code] for code in c["text"].tolist()], dtype="str"),
-                "text": pd.Series([self._core.text(i) for i in range(len(self))], dtype="str"),
-            }
-        )
+        Raises:
+            ValueError: The protocol has no such kind of message.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=3), seed=1)
+            >>> _ = cluster.run_until_leader(agreed=True)
+            >>> cluster.trace.messages("VoteReply")[["term", "granted", "fate"]].values.tolist()
+            [[1, True, 'delivered'], [1, True, 'delivered']]
+        """
+        return tables.messages(self, kind)
+
+    def votes(self) -> pd.DataFrame:
+        """Returns a table of who voted for whom in each term.
+
+        A vote counts when the voter casts it, even if its reply is lost. A candidate's vote for
+        itself counts too. Refusals, pre-votes and repetitions of the same vote do not. So in Raft,
+        a voter appears twice in one term only if it has forgotten its vote. Changes that you make
+        with ``set_state`` are not followed.
+
+        In Paxos and Multi-Paxos, a vote is a promise to a ballot's proposer. In Zab, votes belong
+        to a round instead of an epoch, and a node changes its vote whenever it hears of a better
+        candidate, so its last vote in a round is the one that counts.
+
+        Returns:
+            One row per vote, in order of time, with the columns time_ms, epoch (also as term or
+            ballot; for Zab, round instead), voter and candidate. The votes that ``initial_leader``
+            presumes were cast before the run, so their time is NaN.
+
+        Raises:
+            ValueError: The protocol is none of Raft, RaftLog, Paxos, MultiPaxos and Zab.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+            >>> _ = cluster.run_until_leader(agreed=True)
+            >>> cluster.trace.votes().query("term == 1").candidate.tolist()
+            [5, 5, 5, 5, 5]
+        """
+        return tables.votes(self)
+
+    def leaders(self) -> pd.DataFrame:
+        """Returns a table of the reigns: the periods in which a node acts as leader in one epoch.
+
+        Reigns of different nodes overlap during a split brain. A pause ends a reign, and if the
+        node still leads when it resumes, a new reign begins. So there are as many rows as
+        ``cluster.metrics["leaderships"]`` counts.
+
+        Returns:
+            One row per reign, in order of their start, with the columns node, epoch (also under
+            `epoch_word`, such as term), from_ms, to_ms, ended and reason. ``ended`` is "crashed",
+            "paused", "stepped down", or "new epoch" in the protocol's word. ``reason`` is the
+            node's own explanation, if it gave one. If the node still leads at the end of the
+            trace, to_ms and ended are missing.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=3), seed=1, initial_leader=1)
+            >>> _ = cluster.run(until=100), cluster.crash(1), cluster.run_until_leader()
+            >>> cluster.trace.leaders().iloc[0][["node", "term", "ended"]].astype(str).tolist()
+            ['1', '1', 'crashed']
+        """
+        return tables.leaders(self)
 
     def answers(self) -> pd.DataFrame:
         """Returns the clients' requests in a `RaftLog` run, with their outcomes.
@@ -381,8 +516,8 @@ class Trace:
             within_ms: The maximum age of an answer. Must be above 0.
 
         Returns:
-            One row per span, sorted by time, with the columns from_ms, to_ms (float64), node and
-            epoch (int64; the term). Spans can overlap only if they belong to different nodes.
+            One row per span, sorted by time, with the columns from_ms, to_ms, node and term (also
+            as epoch). Spans can overlap only if they belong to different nodes.
 
         Raises:
             ValueError: The trace is not from a Raft run, or ``within_ms`` is not above 0.
@@ -418,9 +553,12 @@ class Trace:
             "format": FORMAT,
             "version": VERSION,
             "engine": _core.__version__,
+            "source_hash": source_hash(),
             "rows": len(self),
             "hash": self.hash,
             **self.recipe,
+            # The file needs these names to be read without the protocol.
+            "about": {n: self._about[n] for n in ("services", "messages", "timers", "epoch_word")},
         }
         yield json.dumps(header, ensure_ascii=False, allow_nan=False)
         yield from self.row_lines()
@@ -440,30 +578,39 @@ class Trace:
     def save(self, path: str | os.PathLike[str]) -> None:
         """Writes the trace as JSON lines. An existing file is replaced atomically.
 
+        The file is compressed if its name ends in .gz.
+
         Raises:
-            OSError: The file cannot be written.
+            ValueError: The name promises another format, as "run.html" does.
+            OSError: The file cannot be written, for example because its folder does not exist.
         """
         target = path_of("path", path)
-        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".trace-") as folder:
-            part = Path(folder, "part")
-            with part.open("w", encoding="utf-8", newline="\n") as out:
-                for line in self.file_lines():
-                    out.write(line + "\n")
-            os.replace(part, target)
+        for endings, call in _OTHER_FORMATS.items():
+            if target.suffix.lower() in endings.split():
+                raise ValueError(
+                    f"path={str(target)!r}: a trace is saved as JSON Lines (.jsonl); for "
+                    f"{target.suffix}, use {call}"
+                )
+        write_atomically(target, (line + "\n" for line in self.file_lines()))
 
     @staticmethod
     def load(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
         """Loads a trace file, and verifies it by replaying the run and comparing every row.
 
-        A trace of real servers cannot be replayed, so it is only verified against its checksum.
+        A file that is intact but does not replay opens read-only, with a warning. That happens if
+        another version wrote it, or if its protocol is not at hand. ``why_read_only`` then gives
+        the reason. The rows, tables, plots and page show what the file says, which nothing has
+        verified. Notes appear as their ids and fields, because a file holds no sentences.
+
+        A trace of real servers is always read-only, and is only verified against its checksum.
 
         Args:
             path: A file that ``save`` wrote.
             protocol: The protocol object, if the run used a protocol written in Python.
 
         Raises:
-            TraceError: The file is truncated, altered, not a trace, or in another format version;
-                the message says which.
+            TraceError: The file is truncated, damaged, not a trace, or in an unknown version of the
+                format, or ``protocol`` is not the file's protocol; the message says which.
             OSError: The file cannot be read.
         """
         from electionlab.cluster import replay
@@ -474,13 +621,16 @@ class Trace:
         """Replays the run, and returns a new `Cluster` in the final state.
 
         You can continue from that state or undo events.
+
+        Raises:
+            ValueError: The trace is read-only.
         """
         from electionlab.cluster import cluster
 
         return cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _replayed, (self.recipe, self._about.get("object"))
+        return _replayed, (self.recipe, self._about.get("object"), self.hash)
 
     # --- plots ------------------------------------------------------------------------------------
 
@@ -497,8 +647,8 @@ class Trace:
 
         The page needs no server, Python or network access. It contains the engine, so the reader
         can crash nodes, cut links, go back and save a trace. If the protocol is written in Python
-        or was loaded from a library, the page can only play the recorded run, and it tells the
-        reader so.
+        or was loaded from a library, or if the trace is read-only, the page can only play the
+        recorded run, and it tells the reader so.
 
         Args:
             path: The file to write. An existing file is replaced atomically.
@@ -520,6 +670,44 @@ class Trace:
         debugger.write_html(
             self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
         )
+
+    def to_mermaid(
+        self,
+        path: str | os.PathLike[str] | None = None,
+        *,
+        start_ms: float | None = None,
+        end_ms: float | None = None,
+        kinds: Iterable[str] | None = None,
+        max_messages: int = 200,
+    ) -> str:
+        """Returns the run as a Mermaid sequence diagram, for slides, papers and Markdown pages.
+
+        Messages appear in order of sending. A lost message ends in a cross, and one that is still
+        in flight or queued is dotted. A bar marks each leader, and notes mark crashes, pauses, cut
+        links and violations. The diagram does not show how long a message takes; `plot` does.
+
+        Args:
+            path: A file to write as well. If it ends in .md, the diagram is put in a code block.
+            start_ms: Where the diagram begins. By default, at the start of the run.
+            end_ms: Where it ends. By default, at the end of the run.
+            kinds: The kinds of messages to show. By default, all.
+            max_messages: Later messages are left out, and a note in the diagram says so.
+
+        Raises:
+            ValueError: An argument is out of range, or the path does not end in .mmd, .md or .txt.
+            OSError: The file cannot be written.
+        """
+        from electionlab.traces import mermaid
+
+        text = mermaid.sequence_diagram(
+            self, start_ms=start_ms, end_ms=end_ms, kinds=kinds, max_messages=max_messages
+        )
+        if path is not None:
+            target = path_of("path", path)
+            if (ending := target.suffix.lower()) not in (".mmd", ".md", ".txt"):
+                raise ValueError(f"path={str(target)!r}: must end in .mmd, .md or .txt")
+            write_atomically(target, [f"```mermaid\n{text}```\n" if ending == ".md" else text])
+        return text
 
     def plot(
         self,
@@ -611,7 +799,18 @@ class Trace:
         )  # fmt: skip
 
 
-def _replayed(recipe: dict[str, Any], protocol: Any) -> Trace:
+def changed_by_replay(what: str) -> ReplayError:
+    """Builds the error for a pickled trace or cluster that replays to another run."""
+    return ReplayError(
+        f"the pickled {what} replays to another run, because electionlab or the protocol has "
+        "changed since; a pickle holds no rows, so keep runs with trace.save"
+    )
+
+
+def _replayed(recipe: dict[str, Any], protocol: Any, expected: str) -> Trace:
     from electionlab.cluster import cluster
 
-    return cluster.Cluster._from_recipe(recipe, protocol).trace
+    trace = cluster.Cluster._from_recipe(recipe, protocol).trace
+    if trace.hash != expected:
+        raise changed_by_replay("trace")
+    return trace

@@ -184,6 +184,27 @@ def test_faults_of_every_kind_are_counted() -> None:
     assert "1 lost disk" in faults.said
 
 
+@pytest.mark.parametrize("nodes", [["carol", "alice", "bob"], [0, 70, 30]])
+def test_a_run_with_labels_is_graded_in_its_labels(nodes: list[Any], tmp_path: Path) -> None:
+    first, *others = sorted(nodes)
+    cluster = el.Cluster(el.Raft(nodes), seed=1, initial_leader=first)
+    cluster.partition([first], others)
+    cluster.run(until=500)
+    leader = cluster.leader
+    cluster.trace.save(tmp_path / "run.jsonl")
+    (graded,) = el.classroom.grade(tmp_path, "two_leaders")
+    assert graded.passed
+    assert f"node {first} (term 1) and node {leader} (term 2)" in str(graded)
+    cluster.crash(first)
+    assert f"node {first} crashes" in GOALS["leader_crashes"].judge(cluster, {})[1]
+    cluster.restart(first)
+    cluster.run_for(500)
+    met, said = GOALS["minority_refused"].judge(cluster, {})
+    assert met
+    assert f"[{first}]" in said
+    assert f"node {leader} " in said
+
+
 def test_submissions_can_be_files_or_folders(tmp_path: Path) -> None:
     for student in ("ann", "bob"):
         (tmp_path / student).mkdir()

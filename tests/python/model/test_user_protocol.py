@@ -157,7 +157,17 @@ def test_loading_a_trace_of_a_python_protocol_requires_that_protocol(
     cluster = settled(PythonBully(3))
     cluster.trace.save(tmp_path / "run.jsonl")
     with pytest.raises(el.types.TraceError, match="'pythonbully' written in Python with 3 nodes"):
-        el.Trace.load(tmp_path / "run.jsonl", protocol=protocol)
+        el.Cluster.load(tmp_path / "run.jsonl", protocol=protocol)
+
+
+def test_the_trace_of_a_python_protocol_opens_read_only_without_it(tmp_path: Path) -> None:
+    cluster = settled(PythonBully(3))
+    cluster.trace.save(tmp_path / "run.jsonl")
+    with pytest.warns(UserWarning, match="read-only.*written in Python"):
+        trace = el.Trace.load(tmp_path / "run.jsonl")
+    assert trace.messages().equals(cluster.trace.messages())
+    with pytest.raises(el.types.TraceError, match="pass the same protocol"):
+        el.Trace.load(tmp_path / "run.jsonl", protocol=PythonRaft(3))
 
 
 def test_a_python_protocol_is_not_confused_with_a_built_in_of_the_same_name(tmp_path: Path) -> None:
@@ -166,7 +176,7 @@ def test_a_python_protocol_is_not_confused_with_a_built_in_of_the_same_name(tmp_
 
     settled(Impostor(3)).trace.save(tmp_path / "run.jsonl")
     with pytest.raises(el.types.TraceError, match="written in Python"):
-        el.Trace.load(tmp_path / "run.jsonl")
+        el.Cluster.load(tmp_path / "run.jsonl")
     assert el.Trace.load(tmp_path / "run.jsonl", protocol=Impostor(3)).protocol == "bully"
 
 
@@ -965,7 +975,7 @@ def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
     cluster.run_for(200)
     cluster.trace.save(tmp_path / "run.jsonl")
     with pytest.raises(el.types.TraceError, match=r"altered|does not match the replay"):
-        el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, raise_error))
+        el.Cluster.load(tmp_path / "run.jsonl", protocol=Fickle(2, raise_error))
 
 
 def test_timers_follow_the_nodes_own_clock() -> None:

@@ -8,6 +8,8 @@ import hashlib
 import json
 import pickle
 import random
+import re
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -62,10 +64,23 @@ def with_checksum(body: bytes) -> bytes:
     return body + json.dumps({"checksum": "sha256:" + digest}).encode() + b"\n"
 
 
-def refused(path: Path, data: bytes) -> str:
+def objection(path: Path) -> str:
+    """Why `Trace.load` refuses a file or opens it read-only, or "" if it verifies the file."""
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "(?s).*opened read-only")
+        try:
+            trace = el.Trace.load(path)
+        except el.types.TraceError as error:
+            return str(error)
+    if trace.why_read_only:
+        assert str(trace).replace("\n", "").isprintable()
+    return trace.why_read_only or ""
+
+
+def refused(path: Path, data: bytes, load: Any = el.Trace.load) -> str:
     path.write_bytes(data)
     with pytest.raises(el.types.TraceError) as error:
-        el.Trace.load(path)
+        load(path)
     message = str(error.value)
     name = str(path).replace("\n", "\\n")
     assert message.startswith(f"{name}: ")
@@ -121,7 +136,7 @@ def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
             with pytest.raises(jsonschema.ValidationError):
                 header.validate({k: v for k, v in lines[0].items() if k != entry})
         bad: list[dict[str, Any]] = [
-            {"node": 0}, {"kind": "explosion"}, {"time_ns": -1}, {"step": 1.5}, {"role": "king"},
+            {"node": None}, {"kind": "explosion"}, {"time_ns": -1}, {"step": 1.5}, {"role": "king"},
             {"colour": "red"}, {"reason": "loss"}, {"text": ""}, {"note": "leads_term"},
         ]  # fmt: skip
         good = next(line for line in lines[1:] if line["kind"] == "view")
@@ -130,6 +145,16 @@ def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
                 row.validate({**good, **change})
     assert {"start", "deliver", "drop", "timer", "send", "view", "note", "action", "leader",
             "wait"} <= kinds  # fmt: skip
+
+
+@pytest.mark.slow
+def test_a_file_with_labels_follows_the_schema() -> None:
+    cluster = el.Cluster(el.Lease(["carol", "alice", "bob"]), seed=1)
+    cluster.run_until_leader()
+    cluster.crash("leader")
+    validator = jsonschema.Draft202012Validator(SCHEMA)
+    for line in cluster.trace.file_lines():
+        validator.validate(json.loads(line))
 
 
 def test_the_schema_uses_the_engines_names() -> None:
@@ -233,11 +258,9 @@ def test_a_flipped_byte_is_detected_despite_a_valid_checksum(tmp_path: Path) -> 
         at = rng.randrange(len(body))
         flipped = body[:at] + bytes([body[at] ^ (1 << rng.randrange(8))]) + body[at + 1 :]
         path.write_bytes(with_checksum(flipped))
-        try:
-            trace = el.Trace.load(path)
-        except el.types.TraceError:
+        if objection(path):
             continue
-        assert trace.hash == good.hash, at
+        assert el.Trace.load(path).hash == good.hash, at
         assert at < len(lines[0]), "a row was altered and not noticed"
 
 
@@ -330,7 +353,8 @@ def test_altered_header_is_refused(change: Any, says: str, tmp_path: Path) -> No
     path = tmp_path / "bad"
     path.write_bytes(altered(lines, change))
     with pytest.raises(el.types.TraceError, match=says):
-        el.Trace.load(path)
+        el.Cluster.load(path)
+    assert re.search(says, objection(path))
     path.write_bytes(altered(lines, lambda header: None))
     assert el.Trace.load(path).nodes == 3
 
@@ -415,7 +439,8 @@ def test_added_removed_swapped_and_rewritten_rows_are_refused(tmp_path: Path) ->
         [*body[:-1], body[-1].rstrip(b"\n") + b"\r\n"],
     ]
     for case in cases:
-        assert refused(path, with_checksum(b"".join(case)))
+        assert refused(path, with_checksum(b"".join(case)), el.Cluster.load)
+        assert objection(path)
     assert "truncated" in refused(path, b"".join(lines) + b"{}\n")
     assert "checksum" in refused(path, b"".join([*lines, lines[-1]]))
 
@@ -442,12 +467,8 @@ def test_random_values_anywhere_in_the_header_never_crash(tmp_path: Path) -> Non
     for place in places(header):
         for value in rng.sample(odd, 6):
             path.write_bytes(altered(lines, put(*place, value)))
-            try:
+            if not (said := objection(path)):
                 assert el.Trace.load(path).hash == good
-            except el.types.TraceError as error:
-                said = str(error)
-            else:
-                said = ""
                 accepted += 1
             assert "engine bug" not in said
             assert "incompatible function arguments" not in said, (place, value)
@@ -522,7 +543,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     frame = trace.to_frame()
     assert list(frame.columns) == [
         "step", "time_ms", "kind", "node", "peer", "message", "message_kind", "timer", "reason",
-        "action", "role", "leader", "epoch", "sent_ms", "due_ms", "note", "text",
+        "action", "role", "leader", "term", "sent_ms", "due_ms", "note", "text", "epoch",
     ]  # fmt: skip
     empty = el.Cluster(el.Raft(3), seed=1).trace.to_frame()
     assert len(empty) == 0
@@ -538,9 +559,8 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
         assert line["time_ms"] == pytest.approx(row["time_ns"] / 1e6)
         for name in ("kind", "message_kind", "timer", "reason", "action", "role"):
             assert (None if pd.isna(line[name]) else line[name]) == row.get(name), name
-        assert line["node"] == row.get("node", 0)
-        assert line["peer"] == row.get("peer", 0)
-        assert line["leader"] == row.get("leader", 0)
+        for name in ("node", "peer", "leader"):
+            assert (None if pd.isna(line[name]) else line[name]) == row.get(name), name
         assert line["message"] == row.get("message", -1)
         assert line["note"] == row.get("note", "")
         assert line["text"] == row.get("text", "")

@@ -123,7 +123,7 @@ def test_a_trace_survives_changes_by_editors_and_mail(
 
 def test_a_truncated_compressed_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "run.jsonl.gz"
-    packed = gzip.compress(_trace(path))
+    packed = gzip.compress(_trace(tmp_path / "run.jsonl"))
     for data, said in (
         (packed[:-20], "truncated"),
         (packed[:5000] + bytes(100) + packed[5100:], "damaged|truncated"),
@@ -173,7 +173,7 @@ def _with_checksum(header: dict[str, Any], rows: str) -> bytes:
 
 def _header(cluster: el.Cluster, rows: int) -> dict[str, Any]:
     known = {"format": "electionlab-trace", "version": 1, "engine": "x", "hash": "", "rows": rows}
-    return {**known, **cluster._recipe()}
+    return {**json.loads(next(cluster.trace.file_lines())), **known}
 
 
 _PEAK = """

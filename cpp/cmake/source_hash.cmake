@@ -1,0 +1,10 @@
+# Writes a hash of the C++ and Python sources below the folder `root` to the file `output`.
+file(GLOB_RECURSE sources "${root}/cpp/*.h" "${root}/cpp/*.cpp" "${root}/python/electionlab/*.py")
+set(hashes "")
+foreach(source IN LISTS sources)
+  file(SHA256 "${source}" hash)
+  string(APPEND hashes ${hash})
+endforeach()
+string(SHA256 hash "${hashes}")
+string(SUBSTRING ${hash} 0 12 hash)
+file(WRITE "${output}" ${hash})

@@ -1,0 +1,126 @@
+"""Writes a run as a sequence diagram in the language of Mermaid (https://mermaid.js.org)."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Iterator
+
+import numpy as np
+
+from electionlab._util.untrusted import shown
+from electionlab._util.validation import milliseconds, whole_number
+from electionlab.traces import timeline
+from electionlab.traces.read_only import fields_in_words
+from electionlab.traces.trace import Trace
+
+#: A line of the diagram, with the time in ms and the index of the trace row by which it is sorted.
+_Line = tuple[float, float, str]
+_ARROWS = {"delivered": "->>", "lost": "-x"}
+_AWAY = {"down": ("crashes", "restarts"), "paused": ("is paused", "resumes")}
+
+
+def sequence_diagram(
+    trace: Trace,
+    *,
+    start_ms: float | None,
+    end_ms: float | None,
+    kinds: Iterable[str] | None,
+    max_messages: int,
+) -> str:
+    """Returns the text of the diagram; see `electionlab.Trace.to_mermaid`."""
+    start = 0.0 if start_ms is None else milliseconds("start_ms", start_ms)
+    end = math.inf if end_ms is None else milliseconds("end_ms", end_ms)
+    if end <= start:
+        raise ValueError(f"end_ms={end_ms!r}: must be later than start_ms={start!r}")
+    if start > trace.end_ms:
+        raise ValueError(f"start_ms={start_ms!r}: the run ends at {trace.end_ms:g} ms")
+    whole_number("max_messages", max_messages, 0)
+    everyone = f"n1,n{trace.actors}" if trace.actors > 1 else "n1"
+    sent = [m for m in timeline.messages(trace, kinds) if start <= m.sent_ms <= end]
+    lines = [_arrow(trace, message) for message in sent[:max_messages]]
+    if len(sent) > max_messages:
+        first = sent[max_messages]
+        text = f"only the first {max_messages:,} of {len(sent):,} messages are shown"
+        lines.append((first.sent_ms, first.row, f"Note over {everyone}: {_escaped(text)}"))
+    lines += _leaders(trace, start, end)
+    lines += _faults(trace, start, end)
+    lines += _cuts(trace, start, end, everyone)
+    names = enumerate(timeline.actor_names(trace), start=1)
+    body = [f"participant n{node} as {_escaped(name)}" for node, name in names]
+    body += [text for *_, text in sorted(lines, key=lambda line: line[:2])]
+    return "sequenceDiagram\n" + "".join(f"    {line}\n" for line in body)
+
+
+def _escaped(text: str) -> str:
+    """Replaces each character that could mean something to Mermaid or HTML by its entity code."""
+    return re.sub(r"[^\w .,(){}|\[\]→↔-]", lambda found: f"#{ord(found[0])};", shown(text))
+
+
+def _note(at_ms: float, row: float, over: str, text: str) -> _Line:
+    return at_ms, row, f"Note over {over}: {_escaped(f'{text} at {at_ms:.1f} ms')}"
+
+
+def _arrow(trace: Trace, message: timeline.Message) -> _Line:
+    fields = fields_in_words(trace.row(message.row))
+    text = message.kind + (f"({fields})" if fields else "")
+    if message.fate != "delivered":
+        text += f" [{message.fate}" + (f", {message.reason}]" if message.reason else "]")
+    elif message.deliveries > 1:
+        text += f" [delivered {message.deliveries} times]"
+    arrow = f"n{message.sender}{_ARROWS.get(message.fate, '--)')}n{message.receiver}"
+    return message.sent_ms, message.row, f"{arrow}: {_escaped(text)}"
+
+
+def _leaders(trace: Trace, start: float, end: float) -> Iterator[_Line]:
+    """Yields a note and an activation bar for each reign."""
+    for reign in timeline.reigns(trace):
+        if reign.start_ms > end or reign.end_ms < start:
+            continue
+        node, at = f"n{reign.node}", max(reign.start_ms, start)
+        text = "leads" + (f" {trace.epoch_word} {reign.epoch}" if reign.epoch else "")
+        yield _note(at, reign.start_row, node, text if at == reign.start_ms else f"still {text}")
+        yield at, reign.start_row, f"activate {node}"
+        if not reign.end_ms <= end:
+            yield math.inf, 0, f"deactivate {node}"
+            continue
+        yield reign.end_ms, reign.end_row, f"deactivate {node}"
+        if reign.ended == "stepped down":
+            yield _note(reign.end_ms, reign.end_row, node, "steps down")
+
+
+def _faults(trace: Trace, start: float, end: float) -> Iterator[_Line]:
+    """Yields a note for each crash, pause, restart, resumption and violation."""
+    c, roles, kinds = trace.columns, trace.roles, trace.row_kinds
+    view, violation = kinds.index("view"), kinds.index("violation")
+    role_of: dict[int, str] = {}
+    at_start: dict[int, str] = {}
+    for row in np.flatnonzero(np.isin(c["kind"], (view, violation))).tolist():
+        at, node, role = c["time_ns"][row] / 1e6, int(c["node"][row]), roles[c["role"][row]]
+        if c["kind"][row] == violation:
+            if start <= at <= end:
+                yield _note(at, row, f"n{max(node, 1)}", f"violation of {trace.text(row)}")
+            continue
+        before, role_of[node] = role_of.get(node), role
+        if at < start:
+            at_start[node] = role
+        elif at <= end and role != before and role in _AWAY:
+            yield _note(at, row, f"n{node}", _AWAY[role][0])
+        elif at <= end and role != before and before in _AWAY:
+            # Half a row earlier, so that a paused leader resumes before it leads again.
+            yield _note(at, row - 0.5, f"n{node}", _AWAY[before][1])
+    for node, role in at_start.items():
+        if role in _AWAY:
+            yield _note(start, -1, f"n{node}", f"is still {role}")
+
+
+def _cuts(trace: Trace, start: float, end: float, everyone: str) -> Iterator[_Line]:
+    """Yields a note whenever the set of cut links changes."""
+    spans = timeline.cut_spans(trace)
+    starts = {span.start_ms for span in spans}
+    for span in spans:
+        if span.start_ms <= end and span.end_ms > start:
+            text = timeline.describe_cut(span.links, trace.labels, trace.nodes)
+            yield _note(max(span.start_ms, start), -1, everyone, text)
+            if span.end_ms not in starts and span.end_ms <= end and span.end_ms < trace.end_ms:
+                yield _note(span.end_ms, -1, everyone, "all links are healed")

@@ -1,0 +1,267 @@
+"""Builds the pandas tables of a trace: its rows, messages, votes and leaders.
+
+The methods of `electionlab.Trace` document the tables.
+"""
+
+from __future__ import annotations
+
+import collections
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab import _core
+from electionlab._util.optional import require
+from electionlab._util.validation import no_such
+from electionlab.traces import timeline
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+    from electionlab.traces.trace import Trace
+
+#: Stands for the type of a column that holds labels of nodes.
+NODE = "node"
+_NULLABLE = {bool: "boolean", int: "Int64", float: "float64", str: "str"}
+
+
+def table(trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str]) -> pd.DataFrame:
+    """Builds a table from rows. ``types`` maps each column's name to its pandas type or `NODE`.
+
+    None becomes a missing value. The column ``epoch`` also appears under the protocol's own word.
+    """
+    return _with_epoch_word(trace, _columns(trace, rows, types))
+
+
+def _columns(
+    trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str]
+) -> dict[str, pd.Series[Any]]:
+    require("pandas")
+    import pandas as pd
+
+    return {
+        name: pd.Series([row[place] for row in rows], dtype=_node_type(trace) if of == NODE else of)
+        for place, (name, of) in enumerate(types.items())
+    }
+
+
+def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
+    """Builds a table in which "term", for example, takes the place of "epoch", which goes last."""
+    import pandas as pd
+
+    named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
+    return pd.DataFrame({**named, **columns})
+
+
+def _node_type(trace: Trace) -> str:
+    return _type_of(trace.labels)
+
+
+def _type_of(values: Iterable[Any]) -> str:
+    """Returns a pandas type that holds these values unchanged, and allows missing values."""
+    types = {
+        object if type(value) is int and not -(2**63) <= value < 2**63 else type(value)
+        for value in values
+        if value is not None
+    }
+    return _NULLABLE.get(types.pop(), "object") if len(types) == 1 else "object"
+
+
+# --- rows -----------------------------------------------------------------------------------------
+
+
+def rows(trace: Trace) -> pd.DataFrame:
+    """Returns one line for each row of a trace; see `electionlab.Trace.to_frame`."""
+    require("pandas")
+    import pandas as pd
+
+    c, row_kinds = trace.columns, trace.row_kinds
+    kinds = c["kind"]
+    labels = pd.Series([None, *trace.labels], dtype=_node_type(trace))
+
+    def nodes(name: str) -> pd.Series[Any]:
+        return labels.take(c[name].astype(np.intp)).reset_index(drop=True)
+
+    def names(column: npt.NDArray[Any], values: list[str]) -> pd.Categorical[str]:
+        codes: list[int] = column.tolist()
+        return pd.Categorical.from_codes(codes, categories=pd.Index(values, dtype="str"))
+
+    def detail(kind: str) -> npt.NDArray[Any]:
+        return np.where(kinds == row_kinds.index(kind), c["detail"].astype(np.int64), -1)
+
+    other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
+    sends = kinds == row_kinds.index("send")
+    arrives = (c["message"] >= 0) & ~sends
+    # Find each row's note id, such as "grants_vote". The id depends only on the code in the
+    # column `text`, so decode just one row per code.
+    examples = {code: row for row, code in enumerate(c["text"].tolist())}
+    ids = {code: trace.row(row).get("note", "") for code, row in examples.items()}
+    columns = {
+        "step": np.array(c["step"]),
+        "time_ms": c["time_ns"] / 1e6,
+        "kind": names(kinds, row_kinds),
+        "node": nodes("node"),
+        "peer": nodes("peer"),
+        "message": np.array(c["message"]),
+        "message_kind": names(c["message_kind"], trace.message_kinds),
+        "timer": names(c["timer"], trace.timers),
+        # Drop reason 0 means "no reason". Subtracting 1 turns it into -1, which pandas treats as a
+        # missing value.
+        "reason": names(np.maximum(detail("drop") - 1, -1), _core.drop_reasons[1:]),
+        "action": names(detail("action"), _core.action_kinds),
+        "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), trace.roles),
+        "leader": nodes("leader"),
+        "epoch": np.array(c["epoch"]),
+        "sent_ms": np.where(arrives, other, np.nan),
+        "due_ms": np.where(sends, other, np.nan),
+        "note": pd.Series([ids[code] for code in c["text"].tolist()], dtype="str"),
+        "text": pd.Series([trace._core.text(i) for i in range(len(trace))], dtype="str"),
+    }
+    return _with_epoch_word(trace, columns)
+
+
+# --- messages -------------------------------------------------------------------------------------
+
+_MESSAGE_COLUMNS = {
+    "message": "int64", "kind": "str", "sender": NODE, "receiver": NODE, "sent_ms": "float64",
+    "delivered_ms": "float64", "fate": "str", "reason": "str", "deliveries": "int64",
+}  # fmt: skip
+
+
+def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
+    """Returns one line for each message; see `electionlab.Trace.messages`."""
+    require("pandas")
+    import pandas as pd
+
+    if kind is not None and kind not in trace.message_kinds:
+        raise no_such("kind", kind, trace.message_kinds)
+    found = timeline.messages(trace, None if kind is None else [kind])
+    fields = [trace.message(message.row) or {} for message in found]
+    declared = trace._about["messages"].get(kind, ())
+    names = list(dict.fromkeys([*declared, *(name for each in fields for name in each)]))
+    types = dict(_MESSAGE_COLUMNS)
+    for name in names:
+        column = name
+        while column in types or (column != name and column in names):
+            column = f"field_{column}"
+        types[column] = _type_of(each.get(name) for each in fields)
+    labels = trace.labels
+    lines = [
+        (
+            m.number, m.kind, labels[m.sender - 1], labels[m.receiver - 1], m.sent_ms,
+            m.delivered_ms, m.fate, m.reason, m.deliveries, *map(each.get, names),
+        )
+        for m, each in zip(found, fields, strict=True)
+    ]  # fmt: skip
+    return pd.DataFrame(_columns(trace, lines, types))
+
+
+# --- votes ----------------------------------------------------------------------------------------
+
+#: A vote as (time in ms, epoch, voter, candidate).
+_Vote = tuple[float, int, Any, Any]
+
+
+def votes(trace: Trace) -> pd.DataFrame:
+    """Returns who voted for whom; see `electionlab.Trace.votes`."""
+    name = trace.protocol.removesuffix("_with_workload")
+    if "observed" in trace.recipe:
+        raise ValueError("votes: a trace of a real system does not record votes")
+    if name not in _VOTES or trace.recipe["protocol"].get("in_python"):
+        raise ValueError(
+            f"trace.protocol={trace.protocol!r}: votes are known only for the built-in "
+            f"{', '.join(_VOTES)}; trace.messages() shows what the nodes of any protocol sent"
+        )
+    # A node repeats its vote if it is asked again. That is still one vote.
+    first: dict[tuple[int, Any, Any], _Vote] = {}
+    for vote in _VOTES[name](trace):
+        first.setdefault(vote[1:], vote)
+    period = "round" if name == "zab" else "epoch"
+    types = {"time_ms": "float64", period: "int64", "voter": NODE, "candidate": NODE}
+    return table(trace, list(first.values()), types)
+
+
+def _own_rows(trace: Trace, *kinds: str, messages: Sequence[str] = ()) -> Iterator[dict[str, Any]]:
+    """Yields the members' rows of some kinds, and the rows in which they send some messages.
+
+    Messages that an action has forged or duplicated are left out, because no node decided on them.
+    """
+    c, code = trace.columns, trace.row_kinds.index
+    forging = [_core.action_kinds.index(name) for name in ("send", "duplicate")]
+    forged = c["step"][(c["kind"] == code("action")) & np.isin(c["detail"], forging)]
+    sent = [place for place, name in enumerate(trace.message_kinds) if name in messages]
+    wanted = (c["kind"] == code("send")) & np.isin(c["message_kind"], sent)
+    wanted &= ~np.isin(c["step"], forged)
+    wanted |= np.isin(c["kind"], [code(kind) for kind in kinds])
+    return map(trace.row, np.flatnonzero(wanted & (c["node"] <= trace.nodes)).tolist())
+
+
+def _raft_votes(trace: Trace) -> Iterator[_Vote]:
+    learners = trace.recipe["protocol"]["options"].get("non_voters", ())
+    for row in _own_rows(trace, "start", "view", "note"):
+        at, node = row["time_ns"] / 1e6, row["node"]
+        if row["kind"] == "start":
+            # Only a warm start gives a node a leader at its start.
+            if row.get("leader") is not None and node not in learners:
+                yield math.nan, row["epoch"], node, row["leader"]
+        elif row["kind"] == "view" and row["role"] in ("candidate", "leader"):
+            yield at, row["epoch"], node, node
+        elif row.get("note") == "grants_vote":
+            yield at, row["fields"]["term"], node, row["fields"]["candidate"]
+
+
+def _paxos_votes(trace: Trace) -> Iterator[_Vote]:
+    for row in _own_rows(trace, "start", "leader", messages=("Prepare", "Promise")):
+        at, node = row["time_ns"] / 1e6, row["node"]
+        if row["kind"] == "start":
+            if row["epoch"]:
+                yield math.nan, row["epoch"], node, trace.recipe["config"]["initial_leader"]
+        elif row["kind"] == "send":
+            yield at, row["epoch"], node, node if row["message_kind"] == "Prepare" else row["peer"]
+        elif trace.nodes == 1:
+            # A lone node has nobody to send Prepare to.
+            yield at, row["epoch"], node, node
+
+
+def _zab_votes(trace: Trace) -> Iterator[_Vote]:
+    for row in _own_rows(trace, messages=("Notification",)):
+        fields = row["fields"]
+        if fields["state"] == "looking":
+            yield row["time_ns"] / 1e6, fields["round"], row["node"], fields["vote"]["leader"]
+
+
+_VOTES = {
+    "raft": _raft_votes,
+    "raft_log": _raft_votes,
+    "paxos": _paxos_votes,
+    "multi_paxos": _paxos_votes,
+    "zab": _zab_votes,
+}
+
+
+# --- leaders --------------------------------------------------------------------------------------
+
+
+def leaders(trace: Trace) -> pd.DataFrame:
+    """Returns one line for each reign; see `electionlab.Trace.leaders`."""
+    types = {
+        "node": NODE, "epoch": "int64", "from_ms": "float64", "to_ms": "float64", "ended": "str",
+        "reason": "str",
+    }  # fmt: skip
+    reigns, c = timeline.reigns(trace), trace.columns
+    notes = collections.defaultdict(list)
+    ends = [reign.end_step for reign in reigns if reign.ended]
+    wanted = (c["kind"] == trace.row_kinds.index("note")) & np.isin(c["step"], ends)
+    for row in np.flatnonzero(wanted).tolist():
+        notes[int(c["step"][row]), int(c["node"][row])].append(trace.text(row))
+    lines = [
+        (
+            trace.labels[r.node - 1], r.epoch, r.start_ms, r.end_ms, r.ended,
+            "; ".join(notes[r.end_step, r.node]) or None,
+        )
+        for r in reigns
+    ]  # fmt: skip
+    return table(trace, lines, types)

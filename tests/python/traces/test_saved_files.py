@@ -1,0 +1,245 @@
+"""Saved files outlive the version that wrote them."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import pickle
+import warnings
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+import pytest
+from typer.testing import CliRunner
+
+import electionlab as el
+from electionlab.cli import app
+from electionlab.cluster import replay
+from electionlab.traces import trace as trace_module
+from tests.python.traces.test_trace import busy_cluster, put, with_checksum
+from tests.support import ENGINE, ROOT
+
+# Some of the random actions in `busy_cluster` have no effect.
+pytestmark = pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
+VERSIONS = sorted((ROOT / "tests/data/saved").iterdir())
+Change = Callable[[dict[str, Any]], object]
+RENAMED_OPTION = put("protocol", "options", "takeover", False)
+OTHER_EVENTS = put("config", "seed", 2)
+RENAMED_PROTOCOL = put("protocol", "name", "old_raft")
+OTHER_SOURCES = put("source_hash", "fedcba987654")
+
+
+@pytest.fixture(autouse=True)
+def known_sources(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in (replay, trace_module):
+        monkeypatch.setattr(module, "source_hash", lambda: "0123456789ab")
+
+
+def split(nodes: Any = 3) -> el.Cluster:
+    first, *others = el.Raft(nodes).labels
+    cluster = el.Cluster(el.Raft(nodes), seed=1, initial_leader=first)
+    cluster.partition([first], others)
+    cluster.run(until=450)
+    return cluster
+
+
+def saved(trace: el.Trace, path: Path, *changes: Change) -> Path:
+    """Saves a trace with a changed header and a valid checksum, as another version might."""
+    first, *rows, _ = trace.file_lines()
+    header = json.loads(first)
+    for change in changes:
+        change(header)
+    path.write_bytes(with_checksum("\n".join([json.dumps(header), *rows, ""]).encode()))
+    return path
+
+
+def read_only(path: Path, why: str = "") -> el.Trace:
+    with pytest.warns(UserWarning, match=f"read-only.*{why}") as caught:
+        trace = el.Trace.load(path)
+    assert caught[0].filename == __file__
+    assert trace.why_read_only in str(caught[0].message)
+    return trace
+
+
+# --- the files of each version --------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("folder", VERSIONS, ids=lambda folder: folder.name)
+def test_the_trace_of_every_version_opens(folder: Path) -> None:
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".*opened read-only")
+        trace = el.Trace.load(folder / "trace.jsonl.gz")
+    first, second = trace.leaders().itertuples()
+    assert (first.node, first.term, first.to_ms, first.ended) == ("alice", 1, 20, "crashed")
+    votes = trace.votes()
+    assert sorted(votes.voter[votes.candidate == second.node]) == ["bob", "carol"]
+    assert trace.messages("VoteReply").granted.any()
+    assert "node alice" in str(trace)
+
+
+@pytest.mark.parametrize("folder", VERSIONS, ids=lambda folder: folder.name)
+def test_the_homework_of_every_version_passes_or_is_known_to_be_old(folder: Path) -> None:
+    (grade,) = el.classroom.grade(folder / "two_leaders.jsonl.gz", "two_leaders")
+    assert [c.name for c in grade.criteria if not c.met] in ([], ["version"])
+
+
+@pytest.mark.parametrize("folder", VERSIONS, ids=lambda folder: folder.name)
+def test_the_sweep_of_every_version_opens(folder: Path) -> None:
+    result = el.sweeps.Sweep.read_parquet(folder / "sweep.parquet")
+    assert [p.values["election_timeout_ms"] for p in result.points] == [(150, 200), (150, 300)]
+    assert result.to_frame("trial").agreed_ms.gt(0).sum() == 20
+    assert len(result.to_frame()) == 2
+    assert str(result)
+
+
+# --- read-only traces -----------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("nodes", [3, ["carol", "alice", "bob"], [0, 7, 3]])
+@pytest.mark.parametrize(
+    ("change", "why"), [(RENAMED_OPTION, "takeover"), (OTHER_EVENTS, "replay")]
+)
+def test_a_trace_that_no_longer_replays_opens_read_only(
+    nodes: Any, change: Change, why: str, tmp_path: Path
+) -> None:
+    live = split(nodes).trace
+    path = saved(live, tmp_path / "run.jsonl", change, OTHER_SOURCES)
+    trace = read_only(path, f"fedcba987654.*{why}")
+    assert live.why_read_only is None
+    assert (trace.hash, trace.labels, trace.notes()) == (live.hash, live.labels, live.notes())
+    for table in ("messages", "votes", "leaders", "acknowledged"):
+        pd.testing.assert_frame_equal(getattr(trace, table)(), getattr(live, table)())
+    assert trace.to_mermaid() == live.to_mermaid()
+    assert str(pickle.loads(pickle.dumps(trace))) == str(trace)
+    trace.save(tmp_path / "copy.jsonl")
+    assert (tmp_path / "copy.jsonl").read_bytes() == path.read_bytes()
+    for needs_engine in (trace.replay, lambda: el.Cluster.load(path)):
+        with pytest.raises(ValueError, match=f"fedcba987654.*{why}"):
+            needs_engine()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ENGINE)
+def test_a_read_only_trace_has_the_same_rows_as_the_run(protocol: Any, tmp_path: Path) -> None:
+    live = busy_cluster(protocol).trace
+    trace = read_only(saved(live, tmp_path / "run.jsonl", RENAMED_PROTOCOL), "old_raft")
+    frames = (each.to_frame().drop(columns="text") for each in (trace, live))
+    pd.testing.assert_frame_equal(*frames)
+    pd.testing.assert_frame_equal(trace.messages(), live.messages())
+    assert len(str(trace).splitlines()) == len(live)
+
+
+@pytest.mark.slow
+def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
+    live = split(["carol", "alice", "bob"]).trace
+    trace = read_only(saved(live, tmp_path / "run.jsonl", RENAMED_OPTION))
+    assert trace.animate() == live.animate()
+    el.plot.save(trace.plot(), tmp_path / "run.png")
+    trace.to_html(tmp_path / "run.html")
+    assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
+
+
+def test_a_trace_opens_without_its_library(tmp_path: Path) -> None:
+    library = put("protocol", "library", "mine.so")
+    trace = read_only(saved(split().trace, tmp_path / "run.jsonl", RENAMED_PROTOCOL, library))
+    assert "load_protocol" in str(trace.why_read_only)
+    assert "altered" not in str(trace.why_read_only)
+
+
+def test_the_command_run_shows_the_rows_of_a_file_that_does_not_replay(tmp_path: Path) -> None:
+    path = saved(split().trace, tmp_path / "run.jsonl", RENAMED_OPTION, OTHER_SOURCES)
+    result = CliRunner().invoke(app, ["run", str(path)])
+    assert result.exit_code == 2
+    assert "grants_vote" in result.stdout
+    assert "takeover" in result.stderr
+
+
+# --- grading --------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("changes", "missed"),
+    [
+        ([OTHER_SOURCES], []),
+        ([OTHER_EVENTS], ["file"]),
+        ([RENAMED_OPTION], ["file"]),
+        ([OTHER_EVENTS, OTHER_SOURCES], ["version"]),
+        ([RENAMED_OPTION, put("engine", "0.0.9")], ["version"]),
+        ([put("version", 2)], ["version"]),
+        ([put("rows", 3), OTHER_SOURCES], ["file"]),
+    ],
+)
+def test_grading_tells_another_version_from_an_altered_file_and_passes_neither(
+    changes: list[Change], missed: list[str], tmp_path: Path
+) -> None:
+    path = saved(split().trace, tmp_path / "run.jsonl", *changes)
+    (grade,) = el.classroom.grade(path, "two_leaders")
+    assert [c.name for c in grade.criteria if not c.met] == missed
+    assert (grade.passed, grade.points) == ((False, 0) if missed else (True, 1))
+    assert ("altered" in str(grade)) == (missed == ["file"])
+
+
+def test_a_build_that_does_not_know_its_sources_accuses_nobody(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in (replay, trace_module):
+        monkeypatch.setattr(module, "source_hash", lambda: "")
+    path = saved(split().trace, tmp_path / "run.jsonl", OTHER_EVENTS)
+    assert el.classroom.grade(path, "two_leaders")[0].criteria[0].name == "version"
+
+
+def test_wrong_options_from_another_version_get_a_hint(tmp_path: Path) -> None:
+    default = put("protocol", "options", "pre_vote", True)
+    path = saved(split().trace, tmp_path / "run.jsonl", default, OTHER_SOURCES)
+    (grade,) = el.classroom.grade(path, "two_leaders")
+    assert not grade.passed
+    assert "fedcba987654" in grade.hint
+
+
+# --- pickles and paths ----------------------------------------------------------------------------
+
+
+class Claimer(el.UserProtocol):
+    winner = 1
+
+    def view(self, ctx: el.protocols.NodeContext) -> Any:
+        return "leader" if ctx.node == self.winner else "follower", self.winner, 1
+
+
+@pytest.mark.parametrize("part", [lambda cluster: cluster, lambda cluster: cluster.trace])
+def test_a_pickle_never_replays_to_another_run(
+    part: Callable[[el.Cluster], object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = el.Cluster(Claimer(2), seed=1)
+    cluster.run()
+    data = pickle.dumps(part(cluster))
+    assert repr(pickle.loads(data)) == repr(part(cluster))
+    monkeypatch.setattr(Claimer, "winner", 2)
+    with pytest.raises(el.types.TraceError, match="replays to another run"):
+        pickle.loads(data)
+
+
+@pytest.mark.parametrize(
+    ("name", "call"), [("run.html", "to_html"), ("run.PNG", "plot"), ("run.csv", "to_frame")]
+)
+def test_a_trace_is_not_saved_under_the_name_of_another_format(
+    name: str, call: str, tmp_path: Path
+) -> None:
+    with pytest.raises(ValueError, match=call):
+        split().trace.save(tmp_path / name)
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_name_that_ends_in_gz_gives_a_compressed_trace(tmp_path: Path) -> None:
+    trace, path = split().trace, tmp_path / "run.jsonl.gz"
+    trace.save(path)
+    assert gzip.decompress(path.read_bytes()).decode().splitlines() == list(trace.file_lines())
+    assert el.Trace.load(path).hash == trace.hash
+
+
+def test_a_missing_folder_is_named(tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError, match=r"run\.jsonl.*folder does not exist") as error:
+        split().trace.save(tmp_path / "nowhere" / "run.jsonl")
+    assert error.value.filename == str(tmp_path / "nowhere")
