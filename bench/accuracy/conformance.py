@@ -122,7 +122,7 @@ def run_with_faults(seed: int, ms: float = 3000, same_members: bool = False) -> 
         options |= {"snapshot_threshold": draw.choice([0, 3]), "max_entries": draw.choice([1, 64])}
     protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
     faults = fault_schedule(
-        protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed
+        protocol, protocol.labels, [kind for kind in KINDS if kind not in spared], ms, seed
     )
     if same_members:
         faults = [x for x in faults if not re.search("Voter|Learner|Member", str(dict(x)))]

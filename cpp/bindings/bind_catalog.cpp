@@ -27,6 +27,9 @@ Value texts(const std::vector<std::string>& names) {
 
 Value field_value(const FieldInfo& field) {
     Value::Dict dict{{"name", field.name}, {"type", enum_name(field.type)}};
+    if (field.is_node()) {
+        dict.emplace_back("is_node", true);
+    }
     if (!field.names.empty()) {
         dict.emplace_back("names", texts(field.names));
     }

@@ -31,18 +31,22 @@ using Named = std::pair<std::string, py::function>;
 // message is converted once and then cached.
 class StateConverter {
  public:
+    /// `node_type` is the Python class that wraps the dictionary of a node's state.
+    explicit StateConverter(py::object node_type) : node_type_(std::move(node_type)) {}
+
     py::object object(const check::Space& space, check::GlobalState state) {
+        const NodeLabels& labels = space.rules().labels();
         py::tuple nodes(space.actors());
         for (NodeId node = 1; node <= space.actors(); ++node) {
             nodes[node - 1] = known(nodes_, state[node - 1], [&](std::uint32_t id) {
-                return space.rules().local_value(id);
+                return node_type_(to_python(space.rules().local_value(id), labels));
             });
         }
         py::list messages;
         for (const std::uint32_t item : space.items(state)) {
             if (space.is_message(item)) {
                 messages.append(known(messages_, space.message_of(item), [&](std::uint32_t id) {
-                    return space.rules().message_value(id);
+                    return to_python(space.rules().message_value(id), labels);
                 }));
             }
         }
@@ -54,18 +58,20 @@ class StateConverter {
     template <class Make>
     static py::object known(Map& map, std::uint32_t id, Make&& make) {
         const auto place = map.find(id);
-        return place != map.end() ? place->second
-                                  : map.emplace(id, to_python(make(id))).first->second;
+        return place != map.end() ? place->second : map.emplace(id, make(id)).first->second;
     }
+    py::object node_type_;
     Map nodes_, messages_;
 };
 
 class BoundReport {
  public:
-    BoundReport(const py::object& protocol, std::int64_t nodes, const py::dict& options,
-                const py::dict& request, const std::vector<Named>& always,
-                const std::vector<Named>& sometimes, const std::optional<py::function>& progress,
-                const std::optional<Named>& eventually, const std::vector<Named>& between) {
+    BoundReport(const py::object& protocol, std::int64_t nodes, const py::object& labels,
+                const py::dict& options, const py::dict& request, const py::object& node_type,
+                const std::vector<Named>& always, const std::vector<Named>& sometimes,
+                const std::optional<py::function>& progress, const std::optional<Named>& eventually,
+                const std::vector<Named>& between)
+        : converter_(std::make_shared<StateConverter>(node_type)) {
         if (nodes < 1 || nodes > 64) {
             invalid("nodes", std::to_string(nodes), "the checker takes 1 to 64 nodes");
         }
@@ -75,12 +81,14 @@ class BoundReport {
         in_python_ = own.in_python != nullptr;
         const Description& description = entry.describe();
         const Value chosen = from_python(options, "options");
-        const auto make = [&](const check::RulesRequest& asked) {
+        const NodeLabels of_members = NodeLabels::from_value(from_python(labels, "nodes"), members);
+        const auto make = [&](check::RulesRequest asked) {
+            asked.labels = of_members;
             return entry.make_rules(chosen, members, asked);
         };
-        const NodeId actors = make({})->actors();
+        const auto plain = make({});
         auto read = check::Request::from_value(from_python(request, "request"), description,
-                                               members, actors);
+                                               members, plain->actors(), plain->labels());
         const auto add = [&](const std::vector<Named>& from, std::vector<check::Predicate>& to) {
             for (const auto& [title, function] : from) {
                 to.push_back({title, predicate(function)});
@@ -106,6 +114,7 @@ class BoundReport {
             const Value::Dict counts{{"states", p.states},
                                      {"transitions", p.transitions},
                                      {"handler_calls", report_->space().handler_calls()},
+                                     {"comparisons", p.comparisons},
                                      {"depth", p.depth},
                                      {"frontier", p.frontier},
                                      {"bytes", p.bytes},
@@ -142,7 +151,7 @@ class BoundReport {
 
     [[nodiscard]] py::object result(bool liveness) const {
         py::dict all =
-            to_python(liveness ? report_->liveness_value() : report_->to_value()).cast<py::dict>();
+            labelled(liveness ? report_->liveness_value() : report_->to_value()).cast<py::dict>();
         all["failure"] = failure_;
         all["by_signal"] = by_signal_;
         if (by_signal_) {
@@ -176,7 +185,7 @@ class BoundReport {
         }
         const check::StateGraph found =
             check::state_graph(report_->space(), static_cast<std::size_t>(limit));
-        auto all = to_python(report_->graph_value(found)).cast<py::dict>();
+        auto all = labelled(report_->graph_value(found)).cast<py::dict>();
         py::list list;
         for (const auto& node : found.nodes) {
             list.append(converter_->object(report_->space(), node.state));
@@ -192,10 +201,13 @@ class BoundReport {
         for (const auto& state : path.states) {
             list.append(converter_->object(report_->space(), state));
         }
-        return py::make_tuple(to_python(report_->path_value(path)), list);
+        return py::make_tuple(labelled(report_->path_value(path)), list);
     }
 
  private:
+    [[nodiscard]] py::object labelled(const Value& value) const {
+        return to_python(value, report_->space().rules().labels());
+    }
     // Wraps a Python function in a `shared_ptr`, so that a thread can copy and destroy the pointer
     // without holding the GIL. The deleter acquires the GIL itself.
     static std::shared_ptr<py::function> hold(const py::function& function) {
@@ -222,7 +234,7 @@ class BoundReport {
         };
     }
 
-    std::shared_ptr<StateConverter> converter_ = std::make_shared<StateConverter>();
+    std::shared_ptr<StateConverter> converter_;
     std::unique_ptr<check::Report> report_;
     bool in_python_ = false;
     bool by_signal_ = false;
@@ -234,13 +246,14 @@ class BoundReport {
 void bind_check(py::module_& m) {
     py::class_<BoundReport>(m, "CheckReport",
                             "The result of a finished check; see electionlab.check.")
-        .def(py::init<const py::object&, std::int64_t, const py::dict&, const py::dict&,
-                      const std::vector<Named>&, const std::vector<Named>&,
-                      const std::optional<py::function>&, const std::optional<Named>&,
-                      const std::vector<Named>&>(),
-             py::arg("protocol"), py::arg("nodes"), py::arg("options"), py::arg("request"),
-             py::arg("always"), py::arg("sometimes"), py::arg("progress"),
-             py::arg("eventually") = py::none(), py::arg("between") = std::vector<Named>{},
+        .def(py::init<const py::object&, std::int64_t, const py::object&, const py::dict&,
+                      const py::dict&, const py::object&, const std::vector<Named>&,
+                      const std::vector<Named>&, const std::optional<py::function>&,
+                      const std::optional<Named>&, const std::vector<Named>&>(),
+             py::arg("protocol"), py::arg("nodes"), py::arg("labels"), py::arg("options"),
+             py::arg("request"), py::arg("node_type"), py::arg("always"), py::arg("sometimes"),
+             py::arg("progress"), py::arg("eventually") = py::none(),
+             py::arg("between") = std::vector<Named>{},
              "Runs the check.\n\n"
              "Raises:\n    ValueError: An argument is unknown or out of range; the message names "
              "it.")

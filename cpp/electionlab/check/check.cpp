@@ -10,6 +10,7 @@
 #include "electionlab/core/errors.h"
 #include "electionlab/core/names.h"
 #include "electionlab/node/election_safety.h"
+#include "electionlab/sim/action.h"
 
 namespace electionlab::check {
 namespace {
@@ -50,7 +51,7 @@ Kind one_of(Reader& in, std::string_view key, Kind otherwise) {
 }
 
 std::vector<std::vector<std::vector<NodeId>>> family(Reader& in, std::string_view key,
-                                                     NodeId actors) {
+                                                     NodeId actors, const NodeLabels& labels) {
     std::vector<std::vector<std::vector<NodeId>>> all;
     const Value& given = in.take(key);
     if (given.is_null()) {
@@ -75,14 +76,11 @@ std::vector<std::vector<std::vector<NodeId>>> family(Reader& in, std::string_vie
             }
             auto& members = read.emplace_back();
             for (const Value& node : *nodes) {
-                const auto* id = node.get_if<std::int64_t>();
-                if (id == nullptr || *id < 1 || *id > actors) {
-                    refuse("nodes are from 1 to " + std::to_string(actors));
+                const NodeId id = labels.read(node, actors, in.name(key));
+                if (!seen.insert(id).second) {
+                    refuse("node " + labels.text(id) + " is in two groups");
                 }
-                if (!seen.insert(static_cast<NodeId>(*id)).second) {
-                    refuse("node " + std::to_string(*id) + " is in two groups");
-                }
-                members.push_back(static_cast<NodeId>(*id));
+                members.push_back(id);
             }
         }
     }
@@ -90,7 +88,7 @@ std::vector<std::vector<std::vector<NodeId>>> family(Reader& in, std::string_vie
 }
 
 std::vector<GivenCommand> read_commands(const Value& given, const Description& protocol,
-                                        NodeId actors) {
+                                        NodeId actors, const NodeLabels& labels) {
     std::vector<GivenCommand> commands;
     if (given.is_null()) {
         return commands;
@@ -103,12 +101,9 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
         Reader in(item, "commands");
         GivenCommand command;
         const Value& to = in.take("node");
-        const auto* node = to.get_if<std::int64_t>();
-        if (node != nullptr && *node >= 1 && *node <= actors) {
-            command.node = static_cast<NodeId>(*node);
-        } else if (to != Value("leader")) {
-            invalid("commands.node", show(to),
-                    "must be a node from 1 to " + std::to_string(actors) + ", or 'leader'");
+        command.node = labels.find(to, actors);
+        if (command.node == no_node && to != Value("leader")) {
+            invalid("commands.node", show(to), labels.must_be_a_node(actors) + ", or 'leader'");
         }
         command.name = in.text("command", "");
         command.fields = in.take("fields");
@@ -116,7 +111,13 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
         if (command.fields.is_null()) {
             command.fields = Value::Dict{};
         }
-        check_command(protocol.commands, command.name, command.fields);
+        // The simulator's parser validates the fields, and replaces the labels in them with ids.
+        const Value action = Value::Dict{{"action", "command"},
+                                         {"node", "leader"},
+                                         {"command", command.name},
+                                         {"fields", command.fields}};
+        command.fields =
+            action_from_value(action, {actors, &protocol, {}, {.labels = labels}}).fields;
         commands.push_back(std::move(command));
     }
     return commands;
@@ -183,7 +184,8 @@ void check_reduction(const Request& request) {
 // Returns how far the clock of each member and service advances in one tick. `given` lists pairs of
 // a node and its clock rate. Throws if a rate is outside the simulator's range of 0.5 to 1.5, or if
 // a result is not a whole number of nanoseconds.
-std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors) {
+std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors,
+                                  const NodeLabels& labels) {
     constexpr std::int64_t billion = 1'000'000'000;
     std::vector<Duration> steps(actors, tick);
     if (given.is_null()) {
@@ -196,13 +198,15 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
     if (list == nullptr) {
         refuse(given, "must be a list of nodes and rates");
     }
-    std::set<std::int64_t> seen;
+    std::set<NodeId> seen;
     for (const Value& item : *list) {
         const auto* pair = item.get_if<Value::List>();
-        const std::int64_t* node =
-            pair != nullptr && pair->size() == 2 ? (*pair)[0].get_if<std::int64_t>() : nullptr;
-        if (node == nullptr || *node < 1 || *node > actors || !seen.insert(*node).second) {
-            refuse(item, "nodes are from 1 to " + std::to_string(actors) + ", each once");
+        if (pair == nullptr || pair->size() != 2) {
+            refuse(item, "must be a node and its rate");
+        }
+        const NodeId node = labels.read((*pair)[0], actors, "timing.rates");
+        if (!seen.insert(node).second) {
+            refuse(item, "each node must appear only once");
         }
         const auto* whole = (*pair)[1].get_if<std::int64_t>();
         const auto* real = (*pair)[1].get_if<double>();
@@ -219,14 +223,14 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
             refuse(item, "a tick of " + show(tick.to_ms()) +
                              " ms must be a whole number of nanoseconds on each clock");
         }
-        steps[static_cast<std::size_t>(*node - 1)] = {tick.ns * exact / billion};
+        steps[node - 1] = {tick.ns * exact / billion};
     }
     return steps;
 }
 
 }  // namespace
 
-FaultBudget FaultBudget::from_value(const Value& value, NodeId actors) {
+FaultBudget FaultBudget::from_value(const Value& value, NodeId actors, const NodeLabels& labels) {
     FaultBudget budget;
     if (value.is_null()) {
         return budget;
@@ -240,7 +244,7 @@ FaultBudget FaultBudget::from_value(const Value& value, NodeId actors) {
     budget.duplicates = times(in, "duplicates", 0, 63);
     budget.pauses = times(in, "pauses", 0, 31);
     budget.partitions = times(in, "partitions", 0, 31);
-    budget.partition_family = family(in, "partition_family", actors);
+    budget.partition_family = family(in, "partition_family", actors, labels);
     budget.one_way = in.boolean("one_way", false);
     budget.heals = in.boolean("heals", true);
     budget.cut_from_start = in.boolean("cut_from_start", false);
@@ -256,7 +260,7 @@ FaultBudget FaultBudget::from_value(const Value& value, NodeId actors) {
     return budget;
 }
 
-Timing Timing::from_value(const Value& value, NodeId actors) {
+Timing Timing::from_value(const Value& value, NodeId actors, const NodeLabels& labels) {
     Reader in(value, "timing");
     Timing timing;
     if (const Value& tick = in.take("tick_ms"); !tick.is_null()) {
@@ -269,7 +273,7 @@ Timing Timing::from_value(const Value& value, NodeId actors) {
         timing.delay = range_from_ms(delay, "timing.one_way_delay_ms");
     }
     timing.drift = in.number("clock_drift", 0, 0, 0.9);
-    timing.step = clock_steps(in.take("rates"), timing.tick, actors);
+    timing.step = clock_steps(in.take("rates"), timing.tick, actors, labels);
     if (const Value& horizon = in.take("horizon_ms"); !horizon.is_null()) {
         timing.horizon = duration_from_ms(horizon, "timing.horizon_ms");
     }
@@ -309,14 +313,14 @@ Bounds Bounds::from_value(const Value& value) {
 }
 
 Request Request::from_value(const Value& value, const Description& protocol, NodeId members,
-                            NodeId actors) {
+                            NodeId actors, const NodeLabels& labels) {
     Request request;
     Reader in(value, "");
     request.space.network = one_of(in, "network", NetworkKind::multiset);
-    request.space.budget = FaultBudget::from_value(in.take("faults"), actors);
+    request.space.budget = FaultBudget::from_value(in.take("faults"), actors, labels);
     request.space.bounds = Bounds::from_value(in.take("bounds"));
     if (const Value& timing = in.take("timing"); !timing.is_null()) {
-        const Timing read = Timing::from_value(timing, actors);
+        const Timing read = Timing::from_value(timing, actors, labels);
         Clocks clocks;
         clocks.step = read.step;
         const Duration fastest = *std::max_element(read.step.begin(), read.step.end());
@@ -331,10 +335,12 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
         }
     }
     request.space.symmetry = in.boolean("symmetry", false);
-    request.rules.initial_leader = static_cast<NodeId>(in.integer("initial_leader", 0, 0, members));
+    if (const Value& leader = in.take("initial_leader"); !leader.is_null()) {
+        request.rules.initial_leader = labels.read(leader, members, "initial_leader");
+    }
     request.rules.options = in.take("options");
     request.rules.twice = in.boolean("twice", false);
-    request.rules.commands = read_commands(in.take("commands"), protocol, actors);
+    request.rules.commands = read_commands(in.take("commands"), protocol, actors, labels);
     request.space.commands = request.rules.commands;
     request.space.pinned = pinned_nodes(request.rules, protocol, members);
     request.search.reduction = one_of(in, "reduction", Reduction::none);

@@ -29,8 +29,9 @@ struct Request {
     /// If the key "invariants" is missing, the request selects all invariants that the protocol
     /// declares, plus "one leader per epoch" if the protocol has epochs. The key "commands" holds a
     /// list of entries such as {"node": 1, "command": "Propose", "fields": {...}}.
+    /// Nodes are given by their `labels`, which must cover the services too.
     static Request from_value(const Value& value, const Description& protocol, NodeId members,
-                              NodeId actors);
+                              NodeId actors, const NodeLabels& labels = {});
 };
 
 /// Runs the model checker and holds its result. A report keeps the state space alive, so that the

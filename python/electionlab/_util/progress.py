@@ -27,7 +27,7 @@ BAR_DELAY_S = 2.0
 #: Holds a function that refreshes the current progress bar, or None if no task is reporting
 #: progress. If one task starts another, the inner task calls this function instead of showing a
 #: second bar.
-_outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
+_outer: ContextVar[Callable[..., None] | None] = ContextVar("outer", default=None)
 
 
 def bytes_text(count: float) -> str:
@@ -64,8 +64,10 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
                 bars.append(bar)
             return bars[0] if bars else None
 
-        def keep_alive() -> None:
+        def keep_alive(status: str | None = None) -> None:
             if (shown := bar()) is not None:
+                if status is not None:
+                    shown.set_postfix_str(status, refresh=False)
                 shown.update(0)
 
         token = _outer.set(keep_alive)
@@ -73,6 +75,12 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
             yield bar
         finally:
             _outer.reset(token)
+
+
+def show_status(status: str) -> None:
+    """Shows beside the current progress bar what a task is doing while its count stands still."""
+    if (keep_alive := _outer.get()) is not None:
+        keep_alive(status)
 
 
 def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
@@ -105,7 +113,7 @@ def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountC
             yield progress
         return
     known = progress if progress is None else truth("progress", progress)
-    with _bar(known, unit=unit, unit_scale=unit == "trial") as shown:
+    with _bar(known, unit=unit, unit_scale=unit == "trial", miniters=0) as shown:
 
         def draw(finished: int, planned: int) -> None:
             bar = shown()
@@ -170,4 +178,4 @@ def ctrl_c() -> Iterator[threading.Event]:
             signal.signal(signal.SIGINT, before)
 
 
-__all__ = ["bytes_text", "counted", "ctrl_c", "search_progress"]
+__all__ = ["bytes_text", "counted", "ctrl_c", "search_progress", "show_status"]

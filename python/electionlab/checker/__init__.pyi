@@ -5,6 +5,7 @@ from .fault_matrix import matrix as matrix
 from .graph import StateGraph as StateGraph
 from .search import Bounds as Bounds
 from .search import Budget as Budget
+from .search import CheckedNode as CheckedNode
 from .search import CheckedState as CheckedState
 from .search import CheckError as CheckError
 from .search import CheckResult as CheckResult

@@ -6,14 +6,16 @@ import copy
 import math
 import os
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import whole_number
+from electionlab._util.labels import Label, NamesNode, label_of
+from electionlab._util.validation import meant, whole_number
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
+from electionlab.cluster.outcomes import EPOCH_WORDS, state_fields
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
@@ -33,38 +35,78 @@ NEVER_MS = 4e8
 STEP_MS = 10.0
 
 
+class CheckedNode(dict[str, Any]):
+    """The state of one node, as the checker passes it to a predicate. Do not modify it.
+
+    It is a dict with the keys node, role, leader, epoch, disk, durable, memory, log and timers
+    (those that are running). As with the nodes of a cluster, you can also write ``node.role``,
+    ``node.term``, or ``node.voted_for`` for a field of the disk or the memory. A crashed node's
+    memory is empty, or None in a Python protocol.
+    """
+
+    __slots__ = ()
+
+    def _node_label(self) -> Label:
+        label: Label = self["node"]
+        return label
+
+    def __missing__(self, name: str) -> Any:
+        fields = state_fields(self.get("disk"), self.get("memory"))
+        if name in fields:
+            return fields[name]
+        raise KeyError(f"{name!r}: {meant(name, [*self, *map(str, fields)], 'this node has')}")
+
+    def __getattr__(self, name: str) -> Any:
+        try:
+            return self["epoch" if name in EPOCH_WORDS else name]
+        except KeyError as error:
+            raise AttributeError(error.args[0]) from None
+
+
 class CheckedState(NamedTuple):
     """A state of the cluster, as the checker passes it to a predicate. Do not modify it.
 
     Attributes:
-        nodes: One dict per member or service, starting with node 1. The keys are node, role,
-            leader, epoch, disk, durable, memory and timers (those that are running). A crashed
-            node's memory is empty, or None in a Python protocol. With `Timing`, clock readings are
+        nodes: One `CheckedNode` per member or service, in the sorted order of the labels, with the
+            services last. Use `node` to find one by its label. With `Timing`, clock readings are
             relative to now, so 5.0 means in 5 ms on that clock. A reading older than
             `Timing.horizon_ms` appears as ``-horizon_ms``.
         messages: One dict per message in flight: from, to, kind and fields.
         partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
     """
 
-    nodes: tuple[dict[str, Any], ...]
+    nodes: tuple[CheckedNode, ...]
     messages: tuple[dict[str, Any], ...]
     partition: str
 
     @property
-    def leaders(self) -> list[int]:
+    def leaders(self) -> list[Label]:
         """The nodes that act as leader."""
         return [node["node"] for node in self.nodes if node["role"] == "leader"]
+
+    def node(self, node: Label | NamesNode) -> CheckedNode:
+        """Returns the node with this label.
+
+        Raises:
+            ValueError: There is no such node.
+        """
+        label = label_of(node)
+        for found in self.nodes:
+            if found["node"] == label:
+                return found
+        labels = ", ".join(repr(found["node"]) for found in self.nodes)
+        raise ValueError(f"node={label!r}: must be one of {labels}")
 
 
 def state_of(cluster: Cluster) -> CheckedState:
     """Converts a cluster to the `CheckedState` that the checker's predicates receive."""
-    actors = range(1, cluster.actors + 1)
+    actors = cluster.labels
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
     # Read the nodes with `_node_fields` instead of `node`, because it returns plain data
     # even for a protocol written in Python.
     every = [cluster._node_fields(number) for number in actors]
     nodes = [
-        {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
+        CheckedNode({name: node[name] for name in kept}, timers=sorted(node["timers_due_ms"]))
         for node in every
     ]
     messages = [
@@ -158,7 +200,8 @@ class ReplayedRun:
 
         You can inspect the cluster, undo events or continue the run. Nothing happens on its own, so
         you deliver messages and fire timers yourself. Without `Timing`, only the order of the steps
-        is meaningful. The steps are placed 10 ms apart so that they can be drawn.
+        is meaningful. The steps are placed 10 ms apart so that they can be drawn, but the nodes'
+        clocks stand still, as they do in the checker.
         """
         total = len(self.steps)
         last = total if step is None else whole_number("step", step, 0, total)
@@ -211,22 +254,30 @@ class Run(ReplayedRun):
         steps: list[dict[str, Any]],
         states: list[CheckedState],
         network: str,
-        initial_leader: int | None,
+        initial_leader: Label | None,
         tick_ms: float | None,
         clocks_show_ms: float = 0.0,
-        rates: Mapping[int, float] | None = None,
+        rates: Mapping[Label, float] | None = None,
     ) -> None:
         super().__init__(name, steps)
         self.states = states
         self._clocks_show_ms, self._rates = clocks_show_ms, dict(rates or {})
-        self.cut: list[list[int]] | None = None
+        self.cut: list[list[Label]] | None = None
         self.options: dict[str, Any] = {}
         self.stopped_clocks = tick_ms is None
         self._fixed_draws = False
+        self._misses_a_goal = False
+        # Tells from the states before and after a step whether the run has done what it was found
+        # for. It is None for a built-in invariant, which the simulator checks itself.
+        self._is_reached: Callable[[CheckedState, CheckedState], bool] | None = None
         self._protocol = protocol
         self._network = network
         self._initial_leader = initial_leader
         self._tick_ms = tick_ms
+
+    def __getstate__(self) -> dict[str, Any]:
+        # Leave out the user's predicate, because it may be a lambda, which cannot be pickled.
+        return self.__dict__ | {"_is_reached": None}
 
     def _start(self) -> Cluster:
         def machine(rate: float) -> Machine:
@@ -400,13 +451,13 @@ def _timer_name(step: Mapping[str, Any]) -> str:
     return str(step["timer"]) + (f" about {step['about']}" if "about" in step else "")
 
 
-def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
+def _due_ms(cluster: Cluster) -> dict[tuple[Label, str], float]:
     """Returns when each timer of a replayed run is really due, by (node, timer name).
 
     A replay delays every timer by `NEVER_MS`, so that delay is subtracted here. Timers of crashed
     and paused nodes are omitted.
     """
-    nodes = [cluster.node(n) for n in range(1, cluster.actors + 1)]
+    nodes = [cluster.node(n) for n in cluster.labels]
     return {
         (node.node, timer): due_ms - NEVER_MS
         for node in nodes
@@ -549,6 +600,6 @@ def take(
 
 
 __all__: Sequence[str] = [
-    "NEVER_MS", "STEP_MS", "CheckedState", "ReplayedRun", "Run", "in_steps", "in_words", "state_of",
-    "take", "words",
+    "NEVER_MS", "STEP_MS", "CheckedNode", "CheckedState", "ReplayedRun", "Run", "in_steps",
+    "in_words", "state_of", "take", "words",
 ]  # fmt: skip

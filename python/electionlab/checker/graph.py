@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 from electionlab.checker.counterexample import CheckedState, in_words
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ class GraphState(NamedTuple):
     open: bool
 
     @property
-    def leaders(self) -> list[int]:
+    def leaders(self) -> list[Label]:
         """The nodes that act as leader."""
         return self.state.leaders
 
@@ -83,7 +84,9 @@ def label_of(step: Mapping[str, Any]) -> str:
         return f"{node} {step['command']}"
     if kind == "partition":
         sign = "/" if step["one_way"] else "|"
-        return "cut " + sign.join("".join(str(n) for n in group) for group in step["groups"])
+        groups = [[str(node) for node in group] for group in step["groups"]]
+        comma = "," if any(len(node) > 1 for group in groups for node in group) else ""
+        return "cut " + sign.join(comma.join(group) for group in groups)
     return f"{kind.replace('_', ' ')} {node}".strip()
 
 

@@ -14,14 +14,16 @@ import copy
 import dataclasses
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab._util.progress import SearchCallback, search_progress
 from electionlab._util.validation import meant, truth, warn_direct_caller, whole_number
 from electionlab.actions import Action
-from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
+from electionlab.checker import widening
+from electionlab.checker.counterexample import CheckedNode, CheckedState, Run, in_steps, in_words
 from electionlab.checker.graph import StateGraph
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, options_by_node
@@ -58,7 +60,7 @@ class Budget:
     duplicates: int | str = 0
     pauses: int | str = 0
     partitions: int | str = 0
-    partition_family: Sequence[Sequence[Iterable[int]]] | None = None
+    partition_family: Sequence[Sequence[Iterable[Label | NamesNode]]] | None = None
     one_way: bool = False
     heals: bool = True
     cut_from_start: bool = False
@@ -70,7 +72,7 @@ class Bounds:
     """Limits on a search. None means no limit.
 
     By default only memory is limited. `CheckResult.bounds_hit` lists the limits that cut a search
-    short.
+    short. If `check` gets no `Bounds` at all, it chooses small ones and widens them.
 
     Attributes:
         epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
@@ -123,7 +125,7 @@ class Timing:
     tick_ms: float = 10.0
     one_way_delay_ms: float | tuple[float, float] = 10.0
     clock_drift: float = 0.0
-    rates: Mapping[int, float] | None = None
+    rates: Mapping[Any, float] | None = None
     horizon_ms: float | None = None
     until_ms: float | None = None
 
@@ -152,8 +154,12 @@ StepPredicate = Callable[[CheckedState, CheckedState], bool]
 class CheckResult:
     """The result of `check`, with the violations that it found and statistics of the search.
 
+    If the check chose its own bounds, it ran several `searches`. The statistics then describe the
+    last one, whereas the counterexamples and witnesses come from all of them.
+
     Attributes:
         protocol: The protocol that was checked.
+        widened: Whether the check chose its own bounds.
         invariants: The names of the invariants that were checked.
         states: The number of distinct states, including the initial one. With symmetry, equivalent
             states count once. The random searches ("walks" and "swarm") count every visit to a
@@ -166,6 +172,7 @@ class CheckResult:
         exhausted: Whether every state within the bounds was explored.
         bounds_hit: The bounds that cut the search short: "epoch", "depth", "messages", "copies",
             "elections", "states", "seconds", "memory", "runs" or "time" (`Timing.until_ms`).
+            "work" is the limit of a search whose bounds the check chose.
             "clock" means that a handler would behave differently at another clock reading. Without
             `Timing` all clocks stay at 0, and with it only differences between readings are
             modelled. "draws" means that a handler makes a random choice that is not explored.
@@ -179,14 +186,21 @@ class CheckResult:
         omission_probability: An upper bound on the probability that a state was skipped because it
             had the same fingerprint as another. It is 0 for an exact search.
         collisions: In an exact search, the number of fingerprints that several states shared.
-        shortest: Whether the runs found are guaranteed to be as short as possible.
+        shortest: Whether the runs found are guaranteed to be as short as possible
+            within the bounds.
     """
 
     def __init__(
-        self, protocol: Protocol | UserProtocol, report: _core.CheckReport, request: dict[str, Any]
+        self,
+        protocol: Protocol | UserProtocol,
+        report: _core.CheckReport,
+        request: dict[str, Any],
+        conditions: _Conditions,
     ) -> None:
         result = report.result()
         self.protocol = protocol
+        self.widened = False
+        self._earlier: list[CheckResult] = []
         self.invariants: list[str] = result["invariants"]
         self.states: int = result["states"]
         self.transitions: int = result["transitions"]
@@ -207,7 +221,9 @@ class CheckResult:
 
         def run(name: str, steps: list[dict[str, Any]], number: int, of: str) -> Run:
             states = [CheckedState(*state) for state in report.states(number, of)]
-            return _run(name, protocol, steps, states, request, result)
+            found = _run(name, protocol, steps, states, request, result)
+            found._is_reached = conditions.reached_by(name, of)
+            return found
 
         self.counterexamples = [
             run(violation["invariant"], violation["steps"], number, "violation")
@@ -228,6 +244,25 @@ class CheckResult:
         # Pickle the result without `_report`, because that C++ object cannot be pickled.
         return self.__dict__ | {"_report": None}
 
+    def _follows(self, earlier: Sequence[CheckResult]) -> None:
+        """Makes this the result of a series of searches, and keeps what the earlier ones found."""
+        self.widened, self._earlier = True, list(earlier)
+        for before in earlier[-1:]:
+            known = {run.name for run in before.counterexamples}
+            new = [run for run in self.counterexamples if run.name not in known]
+            self.counterexamples = before.counterexamples + new
+            self.witnesses |= {n: run for n, run in before.witnesses.items() if run is not None}
+            self.shortest = self.shortest and before.shortest
+
+    @property
+    def _is_answered(self) -> bool:
+        """Whether a wider search has nothing left to look for."""
+        if self.violated and self._request["stop_at_first"]:
+            return True
+        has_a_goal = bool(self.invariants or self.witnesses)
+        all_broken = len(self.counterexamples) == len(self.invariants)
+        return has_a_goal and all_broken and None not in self.witnesses.values()
+
     def graph(self, limit: int = 60) -> StateGraph:
         """Returns a graph of the ``limit`` states that are closest to the initial state.
 
@@ -240,7 +275,10 @@ class CheckResult:
         """
         max_states = whole_number("limit", limit, 1, 100_000)
         if self._report is None:
-            raise ValueError("result: was pickled, so it has only its statistics and runs")
+            raise ValueError(
+                "result: was pickled, or is not the last of its check's searches, so it has only "
+                "its statistics and runs"
+            )
         try:
             found = self._report.graph(max_states)
         except Exception as failure:
@@ -251,6 +289,31 @@ class CheckResult:
     def bounds(self) -> Bounds:
         """The bounds that the search was given."""
         return Bounds(**self._request["bounds"])
+
+    @property
+    def faults(self) -> Budget:
+        """The faults that the search could inject."""
+        return Budget(**self._request["faults"])
+
+    @property
+    def searches(self) -> list[CheckResult]:
+        """The result of each search that the check ran, in order. The last one is this result."""
+        return [*self._earlier, self]
+
+    @property
+    def not_tried(self) -> list[str]:
+        """The kinds of fault that no search injected, named as in `Budget`.
+
+        The list also has "commands" if the protocol takes commands and none were given. Without
+        `Timing` it leaves out losses, pauses and partitions, because a message or a timer may
+        already wait forever. (On FIFO links, it leaves out only pauses.)
+        """
+        return widening.not_tried(self)
+
+    @property
+    def suggestions(self) -> list[str]:
+        """What to try next, in words. A result that hit a bound has at least one suggestion."""
+        return widening.suggestions(self)
 
     @property
     def violated(self) -> bool:
@@ -286,6 +349,12 @@ class CheckResult:
             return f"{run.name} is violated in {in_steps(len(run))}{more}"
         if self.proved:
             return "nothing is violated: every reachable state was seen"
+        if self.witnesses and None not in self.witnesses.values() and not self.invariants:
+            return "every requested state was found"
+        if self.widened and not self.exhausted and not self.interrupted:
+            return (
+                "nothing is violated in the runs that were tried; this proves nothing beyond them"
+            )
         if self.exhausted:
             bounds, timing = self._request["bounds"], self._request["timing"] or {}
             others = {
@@ -301,8 +370,6 @@ class CheckResult:
             )
         if self.interrupted:
             return "nothing is violated so far, but the search was stopped"
-        if self.witnesses and None not in self.witnesses.values() and not self.invariants:
-            return "every requested state was found"
         return ("nothing is violated so far, but the search hit a bound: ") + ", ".join(
             self.bounds_hit
         )
@@ -316,15 +383,45 @@ class CheckResult:
         lines = [
             f"{self.protocol!r}: {self.verdict}",
             f"  checked: {', '.join(self.invariants) or 'nothing'}",
-            f"  {self.states:,} states, {self.transitions:,} steps between them, to depth "
-            f"{self.depth}; {self.seconds:.2f} s, {self.peak_bytes / 1e6:.1f} MB{passed_over}",
         ]
+        if self.widened:
+            lines += [f"  tried: {widening.search_in_words(each)}" for each in self.searches]
+        else:
+            lines += [
+                f"  tried: {widening.faults_in_words(self)}",
+                f"  {self.states:,} states, {self.transitions:,} steps between them, to depth "
+                f"{self.depth}; {self.seconds:.2f} s, {self.peak_bytes / 1e6:.1f} MB{passed_over}",
+            ]
+        if self.not_tried and not self.violated:
+            lines.append(f"  not tried: {widening.not_tried_in_words(self.not_tried)}")
         for name, witness in self.witnesses.items():
             found = "not found" if witness is None else f"in {in_steps(len(witness))}"
             lines.append(f"  sometimes {name}: {found}")
         if self.nondeterminism:
             lines.append(f"  not deterministic: {self.nondeterminism}")
-        return "\n".join(lines)
+        return "\n".join(lines + [f"  next: {suggestion}" for suggestion in self.suggestions])
+
+
+class _Conditions(NamedTuple):
+    """The user's predicates, each with its name."""
+
+    always: Sequence[tuple[str, Predicate]] = ()
+    sometimes: Sequence[tuple[str, Predicate]] = ()
+    between: Sequence[tuple[str, StepPredicate]] = ()
+
+    def reached_by(self, name: str, of: str) -> StepPredicate | None:
+        """Returns whether a step does what the last step of a "violation" or "witness" does.
+
+        Returns None if ``name`` is a built-in invariant.
+        """
+        always, sometimes, between = dict(self.always), dict(self.sometimes), dict(self.between)
+        if of == "witness":
+            return lambda _, after: sometimes[name](after)
+        if name in always:
+            return lambda _, after: not always[name](after)
+        if name in between:
+            return lambda before, after: before is not after and not between[name](before, after)
+        return None
 
 
 def _named(
@@ -376,7 +473,7 @@ def _run(
     request: Mapping[str, Any],
     result: Mapping[str, Any],
 ) -> Run:
-    leader = request["initial_leader"] or None
+    leader = request["initial_leader"]
     timing = request["timing"] or {"tick_ms": None, "rates": None}
     tick = None if timing["tick_ms"] is None else float(timing["tick_ms"])
     rates = dict(timing["rates"] or ())
@@ -400,7 +497,7 @@ def _request(
     timing: Timing | None,
     network: str,
     commands: Iterable[Action],
-    initial_leader: int | None,
+    initial_leader: Label | NamesNode | None,
     options: OptionsByNode | None,
 ) -> dict[str, Any]:
     """Validates the arguments that `check` and `check_eventually` share.
@@ -416,11 +513,11 @@ def _request(
     ):
         if value is not None and not isinstance(value, kind):
             raise ValueError(f"{name}={value!r}: must be an electionlab.checker.{kind.__name__}")
-    budget = dataclasses.asdict(faults or Budget())
+    budget = dict(vars(faults or Budget()))
     family = budget["partition_family"]
     if family is not None:
         try:
-            budget["partition_family"] = [[sorted(group) for group in split] for split in family]
+            budget["partition_family"] = [[_group(group) for group in split] for split in family]
         except TypeError:
             raise ValueError(
                 f"partition_family={family!r}: must be a list such as [[{{1}}, {{2, 3}}]]"
@@ -430,17 +527,23 @@ def _request(
         "faults": budget,
         "bounds": dataclasses.asdict(bounds or Bounds()),
         "timing": None if timing is None else _timing(timing),
-        "initial_leader": initial_leader or 0,
+        "initial_leader": label_of(initial_leader),
         "commands": _commands(commands),
         "options": options_by_node(options),
     }
 
 
+def _group(nodes: Iterable[Any]) -> list[Any]:
+    if isinstance(nodes, str):
+        raise TypeError  # a name is iterable, but its letters are not nodes
+    return sorted(map(label_of, nodes), key=lambda label: (isinstance(label, str), label))
+
+
 def _timing(timing: Timing) -> dict[str, Any]:
     if not isinstance(timing.rates, (Mapping, type(None))):
         raise ValueError(f"timing.rates={timing.rates!r}: must be a dict {{node: rate}}")
-    rates = None if timing.rates is None else [[n, rate] for n, rate in timing.rates.items()]
-    return {**dataclasses.asdict(timing), "rates": rates}
+    rates = [[label_of(node), rate] for node, rate in (timing.rates or {}).items()]
+    return {**vars(timing), "rates": rates}
 
 
 class _HiddenMessages:
@@ -467,30 +570,35 @@ class _HiddenMessages:
 def _explore(
     protocol: Protocol | UserProtocol,
     request: dict[str, Any],
-    always: list[tuple[str, Predicate]],
-    sometimes: list[tuple[str, Predicate]],
-    progress: bool | SearchCallback | None,
+    conditions: _Conditions,
+    on_progress: SearchCallback | None,
     eventually: tuple[str, Predicate] | None = None,
-    between: list[tuple[str, Any]] | None = None,
 ) -> _core.CheckReport:
     if request.get("reduction", "none") != "none":
         hidden = _HiddenMessages(request["reduction"])
-        always, sometimes, between = (
-            [(name, hidden.hide_from(ask)) for name, ask in named]
-            for named in (always, sometimes, between or [])
+        conditions = _Conditions(
+            *([(name, hidden.hide_from(ask)) for name, ask in named] for named in conditions)
         )
-    with search_progress(progress) as on_progress:
-        return _core.CheckReport(
-            protocol.engine_name if isinstance(protocol, Protocol) else protocol,
-            protocol.nodes,
-            protocol.options if isinstance(protocol, Protocol) else {},
-            request,
-            always,
-            sometimes,
-            None if on_progress is None else lambda p: on_progress(p) is not False,
-            eventually,
-            between or [],
-        )
+    return _core.CheckReport(
+        protocol.engine_name if isinstance(protocol, Protocol) else protocol,
+        protocol.nodes,
+        None if isinstance(protocol.nodes_as_given, int) else protocol.nodes_as_given,
+        protocol.options if isinstance(protocol, Protocol) else {},
+        request,
+        CheckedNode,
+        conditions.always,
+        conditions.sometimes,
+        None if on_progress is None else lambda p: on_progress(p) is not False,
+        eventually,
+        conditions.between,
+    )
+
+
+def _promises_nothing(protocol: Protocol | UserProtocol) -> bool:
+    """Whether a protocol has no epochs and declares no invariant."""
+    if isinstance(protocol, UserProtocol):
+        return not protocol.epochs
+    return not any(protocol.about[name] for name in ("epochs", "invariants", "properties"))
 
 
 def _raise(failure: Any, result: CheckResult | EventualResult) -> None:
@@ -527,11 +635,11 @@ def check(
     between: Mapping[str, StepPredicate] | Iterable[StepPredicate] | None = None,
     sometimes: Mapping[str, Predicate] | Iterable[Predicate] | None = None,
     commands: Iterable[Action] = (),
-    initial_leader: int | None = None,
+    initial_leader: Label | NamesNode | None = None,
     options: OptionsByNode | None = None,
     symmetry: bool = False,
     drop_stale: bool = False,
-    reduction: str = "none",
+    reduction: str | None = None,
     search: str = "breadth",
     exact: bool = False,
     runs: int | None = None,
@@ -548,15 +656,22 @@ def check(
     check therefore holds for all delays and timeouts. A protocol whose safety depends on time will
     fail the check unless you pass ``timing``.
 
+    Without ``bounds``, the check chooses them. It starts with two elections, one copy of each
+    message and one crash with a restart. It then allows more elections, a duplicated message and a
+    second crash. It stops at a violation, or after a fixed amount of work that takes about 20
+    seconds. The result is the same on every machine, and printing it shows what was tried.
+
     Args:
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
         invariants: What must always hold, as functions of a `CheckedState` or as names:
             ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or an invariant or property from
             ``protocol.about``. The default is all of the protocol's invariants, plus one leader per
-            epoch if it has epochs.
-        faults: Which faults may occur, and how often. By default there are none.
-        bounds: Limits on the search. By default it stops at 1 GB of memory. A protocol whose epochs
-            keep rising has infinitely many states.
+            epoch if it has epochs. If that leaves nothing to look for, it is one leader at a time.
+        faults: Which faults may occur, and how often. By default the check chooses them if it
+            chooses the bounds, and otherwise there are none.
+        bounds: Limits on the search. If you give them, the check runs one search within them, and
+            ``Bounds()`` limits only the memory. By default the check chooses and widens them,
+            unless you ask for another ``search`` or for ``exact``.
         timing: Model time, using these message delays and the protocol's own timeouts.
         network: The order of delivery. With "multiset", any message in flight may arrive next. With
             "fifo", each link delivers in order. "duplicating" is like "multiset", but a message may
@@ -578,7 +693,8 @@ def check(
         reduction: Skip orders of events that cannot lead the nodes to anything new: "none",
             "shortest" or "full". The verdict stays the same. "full" saves the most, while
             "shortest" still guarantees a shortest run. Both need a breadth-first search without
-            timing, FIFO links or a bound on messages, and predicates cannot read messages.
+            timing, FIFO links or a bound on messages, and predicates cannot read messages. The
+            default is "none", but a check that chooses its bounds uses "full" where it can.
         search: The search strategy. "breadth" (breadth-first) finds a shortest run. "depth" is
             depth-first. "walks" tries random runs up to the depth bound, 200 steps by default.
             "swarm" runs small randomised depth-first searches in batches of 16, doubling their
@@ -594,8 +710,8 @@ def check(
         debug: Run each handler twice to detect nondeterminism. With `drop_stale`, also verify that
             the discarded messages are really stale.
         progress: Whether to show progress. By default it appears after 2 s. If you pass a function,
-            it is called periodically with a dict (states, transitions, handler_calls, depth,
-            frontier, bytes, seconds) and can return False to stop the search.
+            it is called periodically with a dict (states, transitions, handler_calls, comparisons,
+            depth, frontier, bytes, seconds) and can return False to stop the search.
 
     Returns:
         The result. If you stop the search with Ctrl-C, it holds what was found so far.
@@ -616,8 +732,20 @@ def check(
     invariants = None if invariants is None else [] if titled else list(invariants)
     names = None if invariants is None else [i for i in invariants if isinstance(i, str)]
     functions = [i for i in invariants or () if not isinstance(i, str)]
+    conditions = _Conditions(
+        _named("invariants", titled or functions),
+        _named("sometimes", sometimes),
+        _named("between", between, "two CheckedStates"),
+    )
     cores = os.cpu_count() or 1
     request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
+    if names is None and not any(conditions) and _promises_nothing(protocol):
+        names = ["one_leader_at_a_time"]
+    widens = bounds is None and search == "breadth" and not truth("exact", exact)
+    if reduction is None:
+        # A predicate might read the messages in flight, which a reduction hides.
+        reduces = widens and not any(conditions) and widening.can_reduce(request)
+        reduction = "full" if reduces else "none"
     request |= {
         "symmetry": truth("symmetry", symmetry),
         "drop_stale": truth("drop_stale", drop_stale),
@@ -631,12 +759,19 @@ def check(
         "stop_at_first": truth("stop_at_first", stop_at_first),
         "invariants": names,
     }
-    always, wanted = _named("invariants", titled or functions), _named("sometimes", sometimes)
-    of_steps = _named("between", between, "two CheckedStates")
-    report = _explore(protocol, request, always, wanted, progress, between=of_steps)
-    result = CheckResult(protocol, report, request)
-    _raise(report.result()["failure"], result)
-    return result
+
+    def run_search(request: dict[str, Any], on_progress: SearchCallback | None) -> CheckResult:
+        report = _explore(protocol, request, conditions, on_progress)
+        result = CheckResult(protocol, report, request, conditions)
+        _raise(report.result()["failure"], result)
+        return result
+
+    with search_progress(progress) as on_progress:
+        if not widens:
+            return run_search(request, on_progress)
+        on_states = len(conditions.always) + len(conditions.sometimes)
+        prices = widening.prices_of(protocol, request, on_states, len(conditions.between))
+        return widening.widen(request, run_search, prices, on_progress, with_faults=faults is None)
 
 
 @explained
@@ -684,6 +819,7 @@ class EventualResult:
             states = [CheckedState(*state) for state in report.states(0, "prefix")]
             name = f"never {goal}"
             self.prefix = _run(name, protocol, result["prefix"], states, request, result)
+            self.prefix._misses_a_goal = True
 
     @property
     def violated(self) -> bool:
@@ -698,6 +834,11 @@ class EventualResult:
     def proved(self) -> bool:
         """Whether every fair run reaches the goal. Always false if a bound was hit."""
         return self.exhausted and not self.bounds_hit and not self.violated
+
+    @property
+    def counterexample(self) -> Run | None:
+        """The `prefix` followed by one round of the `cycle`, or None if there is none."""
+        return self.run() if self.violated else None
 
     def __getstate__(self) -> dict[str, Any]:
         # Leave out `_unrolled`. It is a method of a C++ object, so it cannot be pickled.
@@ -761,7 +902,7 @@ def check_eventually(
     timing: Timing | None = None,
     network: str = "multiset",
     commands: Iterable[Action] = (),
-    initial_leader: int | None = None,
+    initial_leader: Label | NamesNode | None = None,
     options: OptionsByNode | None = None,
     progress: bool | SearchCallback | None = None,
 ) -> EventualResult:
@@ -800,7 +941,10 @@ def check_eventually(
     request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
     request["invariants"] = []
     name = getattr(goal, "__name__", "the goal")
-    report = _explore(protocol, request, [], [], progress, (name, _checked_predicate(goal)))
+    with search_progress(progress) as on_progress:
+        report = _explore(
+            protocol, request, _Conditions(), on_progress, (name, _checked_predicate(goal))
+        )
     result = EventualResult(protocol, name, report, request)
     _raise(report.result(liveness=True)["failure"], result)
     return result
@@ -833,6 +977,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
+    if options.get("bounds") is None:
+        options["bounds"] = Bounds()
     # `CheckResult.graph` explores the states itself, so `check` is needed only to create the
     # `CheckResult`. The progress callback returns False to cancel the search at once.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
@@ -844,6 +990,7 @@ __all__: Sequence[str] = [
     "Budget",
     "CheckError",
     "CheckResult",
+    "CheckedNode",
     "CheckedState",
     "EventualResult",
     "Run",

@@ -10,12 +10,21 @@ True
 
 from __future__ import annotations
 
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import truth
-from electionlab.checker.counterexample import NEVER_MS, STEP_MS, ReplayedRun, in_steps, take
+from electionlab.checker.counterexample import (
+    NEVER_MS,
+    STEP_MS,
+    ReplayedRun,
+    Run,
+    in_steps,
+    state_of,
+    take,
+)
 from electionlab.cluster.cluster import Cluster
 from electionlab.model import network
 from electionlab.traces.trace import Trace
@@ -27,6 +36,9 @@ Step = dict[str, Any]
 #: only timing, and the replay ignores their effect.
 _OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
+#: Returns a function for one replay. That function is called at the start and after each step, and
+#: returns whether the invariant is now violated.
+Watch = Callable[[], Callable[[Cluster], bool]]
 T = TypeVar("T")
 
 
@@ -45,10 +57,10 @@ class ShrunkRun(ReplayedRun):
     """
 
     def __init__(
-        self, name: str, steps: list[Step], original: Cluster, steps_before: int, replays: int
+        self, name: str, steps: list[Step], start: Cluster, steps_before: int, replays: int
     ) -> None:
         super().__init__(name, steps)
-        self._original = original
+        self._first = start
         self.steps_before = steps_before
         self.replays = replays
 
@@ -56,7 +68,7 @@ class ShrunkRun(ReplayedRun):
         return f"<Run to {self.name} in {in_steps(len(self))}, shrunk from {self.steps_before}>"
 
     def _start(self) -> Cluster:
-        return _by_hand(self._original, record=True)
+        return self._first.fork()
 
     def _time_of(self, number: int) -> float:
         return float(self.steps[number]["at_ms"])
@@ -89,15 +101,18 @@ def _by_hand(original: Cluster, *, record: bool) -> Cluster:
 def _steps_of(cluster: Cluster) -> list[Step]:
     """Converts a run's deliveries, timeouts and actions to steps that can be replayed one by one.
 
-    Link faults are omitted, because a lost message is simply never delivered in the replay.
+    Link faults are omitted, because a lost message is simply never delivered in the replay. Only
+    a duplication becomes a step.
     """
     trace = cluster.trace
     steps: list[Step] = []
     # The crashed nodes that have lost their disks. These nodes will restart with an empty disk.
-    empty: set[int] = set()
-    for number in range(len(trace)):
-        row = trace.row(number)
-        kind, node = row["kind"], row.get("node", 0)
+    empty: set[Any] = set()
+    rows = [trace.row(number) for number in range(len(trace))]
+    deliveries = Counter(row["message"] for row in rows if row["kind"] == "deliver")
+    for number, row in enumerate(rows):
+        kind, node = row["kind"], row.get("node")
+        when = {"at_ms": row["time_ns"] / 1e6, "event": row["step"]}
         done = trace.action(number)
         step: Step | None = None
         if kind == "deliver":
@@ -106,20 +121,25 @@ def _steps_of(cluster: Cluster) -> list[Step]:
                 "fields": trace.message(number) or {},
             }  # fmt: skip
             step = {"step": "deliver", "node": node, "message": message}
+            # All copies of a message have the same number. If another one arrives later, the replay
+            # must make it before this one is used up.
+            deliveries[row["message"]] -= 1
+            if deliveries[row["message"]]:
+                steps.append(step | when | {"step": "duplicate"})
         elif kind == "timer":
             step = {"step": "fire", "node": node, "timer": row["timer"]}
-            if row.get("peer"):
+            if row.get("peer") is not None:
                 step["about"] = row["peer"]
         elif done is not None and done["action"] == "send":
-            step = {"step": "act", "node": 0, "action": dict(done)}
-        elif done is not None and node:
+            step = {"step": "act", "node": None, "action": dict(done)}
+        elif done is not None and node is not None:
             step = _step_of(done, empty)
         if step is not None:
-            steps.append(step | {"at_ms": row["time_ns"] / 1e6, "event": row["step"]})
+            steps.append(step | when)
     return steps
 
 
-def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
+def _step_of(done: Mapping[str, Any], empty: set[Any]) -> Step | None:
     """Converts an action to a replayable step. Returns None if the replay does not need it."""
     kind, node = done["action"], done["node"]
     if kind == "restart":
@@ -137,19 +157,46 @@ def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
     return {"step": "act", "node": node, "action": dict(done)}
 
 
+def _steps_of_run(run: Run) -> tuple[Cluster, list[Step]]:
+    """Returns the cluster after the nodes of a checker's run have started, and the other steps."""
+    steps: list[Step] = []
+    for number, step in enumerate(run.steps):
+        if step["step"] in ("start", "tick"):
+            continue
+        # A shorter run may make a random draw in another step, so the steps do not keep theirs.
+        plain = {name: value for name, value in step.items() if name not in ("draw", "of")}
+        plain["at_ms"] = run._time_of(number)
+        if run._network == "duplicating" and step["step"] == "deliver":
+            steps.append(plain | {"step": "duplicate"})
+        steps.append(plain)
+    return run.cluster([step["step"] for step in run.steps].count("start")), steps
+
+
+def _watch_for(invariant: str) -> Watch:
+    return lambda: lambda cluster: any(v["invariant"] == invariant for v in cluster.violations)
+
+
+def _watch_states(is_reached: Callable[[Any, Any], bool]) -> Watch:
+    """Watches a predicate of the checker, which takes the states before and after a step."""
+
+    def watch() -> Callable[[Cluster], bool]:
+        states: deque[Any] = deque(maxlen=2)
+
+        def is_broken(cluster: Cluster) -> bool:
+            states.append(state_of(cluster))
+            return is_reached(states[0], states[-1])
+
+        return is_broken
+
+    return watch
+
+
 class _Trials:
     """Replays subsets of a run's steps, to test whether they still violate the invariant."""
 
-    def __init__(self, original: Cluster, invariant: str, holds: Holds | None) -> None:
-        self._start = _by_hand(original, record=False)
-        self._invariant = invariant
-        self._holds = holds
+    def __init__(self, start: Cluster, watch: Watch) -> None:
+        self._start, self._watch = start, watch
         self.count = 0
-
-    def broken(self, cluster: Cluster) -> bool:
-        if self._holds is not None:
-            return not self._holds(cluster)
-        return any(v["invariant"] == self._invariant for v in cluster.violations)
 
     def violating(self, steps: Sequence[Step]) -> list[Step] | None:
         """Replays the steps until the invariant is violated, and returns the steps taken.
@@ -158,9 +205,9 @@ class _Trials:
         skipped.
         """
         self.count += 1
-        cluster = self._start.fork()
+        cluster, is_broken = self._start.fork(), self._watch()
         taken: list[Step] = []
-        if self.broken(cluster):
+        if is_broken(cluster):
             return taken
         for step in steps:
             cluster.run(until=step["at_ms"])
@@ -168,7 +215,7 @@ class _Trials:
                 taken.append(take(cluster, step, alike=True))
             except ValueError:
                 continue
-            if self.broken(cluster):
+            if is_broken(cluster):
                 return taken
         return None
 
@@ -230,18 +277,20 @@ def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
 
 
 @explained
-def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
+def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> ShrunkRun:
     """Shortens a run that breaks an invariant, using delta debugging.
 
-    The events at the nodes (deliveries, timers, crashes, restarts, pauses, commands and manual
-    changes) become a list of steps. Subsets of the list are replayed in a fresh cluster, each step
-    at its original time, until no single step can be removed. These replays ignore link settings
-    and timeouts. A lost message is simply never delivered.
+    The events at the nodes (deliveries, duplications, timers, crashes, restarts, pauses, commands
+    and manual changes) become a list of steps. Subsets of the list are replayed in a fresh cluster,
+    each step at its original time, until no single step can be removed. These replays ignore link
+    settings and timeouts, also for a run that the checker found with `Timing` or on FIFO links. A
+    lost message is simply never delivered.
 
     Args:
-        run: A recorded cluster, or a trace; it is not changed.
+        run: A recorded cluster, a trace, or a run that `check` found; it is not changed.
         invariant: A name from ``cluster.violations``, or a function of a cluster that returns
-            whether the invariant holds. The default is the first invariant that the run broke.
+            whether the invariant holds. The default is the first invariant that the run broke,
+            or what the checker found the run for.
 
     Raises:
         ValueError: The run does not break the invariant, or replaying its steps does not. That can
@@ -251,18 +300,35 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
         A. Zeller, R. Hildebrandt: Simplifying and isolating failure-inducing input. IEEE
         Transactions on Software Engineering 28(2), 2002; algorithm ddmin.
     """
+    if isinstance(run, Run):
+        if run._misses_a_goal:
+            raise ValueError(
+                f"run={run!r}: must break an invariant, but it is part of an endless run that "
+                "misses a goal; the result's prefix and cycle are already short"
+            )
+        if invariant is None or invariant == run.name:
+            start, steps = _steps_of_run(run)
+            reached = run._is_reached
+            watch = _watch_for(run.name) if reached is None else _watch_states(reached)
+            cause = "the run was pickled without its predicate, or that depends on time"
+            return _shrunk(run.name, steps, _Trials(start, watch), start, len(run), cause)
+        run = run.cluster()
     if not isinstance(run, (Trace, Cluster)):
-        raise ValueError(f"run={run!r}: must be an electionlab.Cluster or a Trace")
+        raise ValueError(
+            f"run={run!r}: must be an electionlab.Cluster, a Trace or a run that the checker found"
+        )
     cluster = run if isinstance(run, Cluster) else run.replay()
     if not cluster.records:
         raise ValueError("run: was not recorded; make the cluster with record=True")
-    holds = invariant if callable(invariant) else None
     if callable(invariant):
         name = getattr(invariant, "__name__", "the invariant")
         function = invariant
 
         def holds(at: Cluster) -> bool:
             return truth(f"{name}(cluster)", function(at))
+
+        def watch() -> Callable[[Cluster], bool]:
+            return lambda at: not holds(at)
 
         last = _first_violation(cluster, holds)
     else:
@@ -271,19 +337,28 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
             found = [v for v in found if v["invariant"] == invariant]
         name = found[0]["invariant"] if found else str(invariant)
         last = found[0]["step"] if found else None
+        watch = _watch_for(name)
     if last is None:
         broke = sorted({v["invariant"] for v in cluster.violations})
         raise ValueError(
             f"invariant={invariant!r}: the run does not break it; it breaks "
             f"{', '.join(broke) or 'nothing that it was asked to watch'}"
         )
-    trials = _Trials(cluster, name, holds)
     before = [step for step in _steps_of(cluster) if step["event"] <= last]
+    trials = _Trials(_by_hand(cluster, record=False), watch)
+    cause = "the violation depends on something else, such as write delays or a link"
+    return _shrunk(name, before, trials, _by_hand(cluster, record=True), len(before), cause)
+
+
+def _shrunk(
+    name: str, before: list[Step], trials: _Trials, start: Cluster, length: int, cause: str
+) -> ShrunkRun:
+    """Shrinks the steps ``before``. If they break nothing, the error names ``cause``."""
     steps = trials.violating(before)
     if steps is None:
         raise ValueError(
-            f"invariant={name!r}: the run does not break it when its {in_steps(len(before))} are "
-            "replayed; the violation depends on something else, such as write delays or a link"
+            f"invariant={name!r}: the run does not break it when its {in_steps(length)} are "
+            f"replayed; {cause}"
         )
     steps = _ddmin(steps, trials.violating)
     # Space the steps evenly in time, so that plots are easier to read. Keep the original times if
@@ -291,7 +366,7 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
     if trials.violating(even) == even:
         steps = even
-    return ShrunkRun(name, steps, cluster, len(before), trials.count)
+    return ShrunkRun(name, steps, start, length, trials.count)
 
 
 __all__: Sequence[str] = ["ShrunkRun", "shrink", "smallest"]

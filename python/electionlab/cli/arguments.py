@@ -14,6 +14,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab import actions
+from electionlab._util.labels import NodesArgument
 from electionlab.actions import Action
 from electionlab.delays import DelayLike, percentiles
 from electionlab.model.network import Link, Network
@@ -104,7 +105,7 @@ def with_links(network: Network, texts: Sequence[str] | None) -> Network:
 
 
 def _node(text: str) -> int | str:
-    return int(text) if text.isdecimal() else text
+    return int(text) if text.removeprefix("-").isdecimal() else text
 
 
 def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float | None]:
@@ -160,7 +161,13 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
         raise ValueError(f"{name}={value}: must be a {kind}, written as in JSON") from None
 
 
-def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
+def nodes_of(text: str) -> int | list[int | str]:
+    """Parses a count of nodes, or their labels such as "alice,bob,carol" or "7,12,3"."""
+    labels = [_node(word.strip()) for word in text.split(",")]
+    return labels[0] if len(labels) == 1 and isinstance(labels[0], int) else labels
+
+
+def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Protocol:
     """Builds the named protocol with options that are each written as NAME=VALUE."""
     # This first call only validates the protocol's name and size. It must come first, because
     # `_option` needs a valid protocol name.
@@ -169,19 +176,19 @@ def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
 
 
 def with_node_options(
-    name: str, nodes: int, options: Sequence[str] | None
+    name: str, nodes: NodesArgument, options: Sequence[str] | None
 ) -> tuple[Protocol, dict[Any, dict[str, Any]]]:
     """Builds a protocol like `protocol_of`, and also parses options for single nodes.
 
     An option for a single node is written as NODE.NAME=VALUE. Returns the protocol, and a
-    dictionary from each node number to that node's options.
+    dictionary from each node's label to that node's options.
     """
-    matches = [(text, re.fullmatch(r"(\d+)\.(.*)", text)) for text in options or ()]
+    matches = [(text, re.fullmatch(r"([^=]+)\.([^.=]*(?:=.*)?)", text)) for text in options or ()]
     protocol = protocol_of(name, nodes, [text for text, match in matches if not match])
     by_node: dict[Any, dict[str, Any]] = {}
     for _, match in matches:
         if match:
-            by_node.setdefault(int(match[1]), {}).update([_option(name, match[2])])
+            by_node.setdefault(_node(match[1]), {}).update([_option(name, match[2])])
     return protocol, by_node
 
 

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Annotated, Any
 
 import typer
 
 from electionlab.checker.search import Bounds, Budget, CheckResult, Run, Timing
 from electionlab.checker.search import check as explore
-from electionlab.cli.arguments import command_of, with_node_options
+from electionlab.cli.arguments import command_of, nodes_of, with_node_options
 from electionlab.cli.options import (
     AsJson,
     NodeOptions,
-    Nodes,
     PlotFile,
     ProtocolName,
     Quiet,
@@ -63,6 +63,7 @@ def _timing(
 
 
 def check(
+    context: typer.Context,
     protocol: ProtocolName,
     faults: Annotated[Budget, options_from(Budget, _FAULTS)],
     bounds: Annotated[Bounds, options_from(Bounds, _BOUNDS, memory="memory_bytes")],
@@ -71,7 +72,12 @@ def check(
         options_from(_timing, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
     ],
     settings: Annotated[dict[str, Any], options_from(explore, _SEARCH)],
-    nodes: Nodes = 3,
+    nodes: Annotated[
+        str,
+        typer.Option(
+            "--nodes", "-n", metavar="N|A,B,C", help="The number of nodes, or their labels."
+        ),
+    ] = "3",
     invariant: Annotated[
         list[str] | None,
         typer.Option(
@@ -99,19 +105,31 @@ def check(
     Fault options such as --crashes take a number or "unlimited". Ctrl-C stops the search and prints
     the results so far.
 
+    If you give no bound such as --epoch or --copies, the check starts with small bounds and widens
+    them for about 20 seconds. If you give no fault either, it tries crashes and a duplicate.
+
     \b
     Examples:
+      electionlab check raft
       electionlab check raft --nodes 3 --crashes 1 --losses 1 --epoch 1 --copies 1
       electionlab check raft -i one_leader_at_a_time --epoch 2 --copies 1 --plot run.png
       electionlab check bully --timing-delay 5:20 --tick 5 --crashes 1 -i one_leader_at_a_time
       electionlab check raft -o 'mutations=["double_vote"]' --epoch 1 --copies 1 --save run.jsonl
     """  # noqa: D301
     check_output_files(plot=plot, save=save)
-    chosen, options = with_node_options(protocol, nodes, option)
+    if not nodes.removeprefix("-").isdecimal() and "," not in nodes:
+        raise ValueError(f"--nodes {nodes!r}: must be a number, or labels such as alice,bob,carol")
+    chosen, options = with_node_options(protocol, nodes_of(nodes), option)
+
+    def is_given(names: str) -> bool:
+        sources = (context.get_parameter_source(name) for name in names.split())
+        return any(source is not None and source.name != "DEFAULT" for source in sources)
+
     result = explore(
-        chosen, invariant or None, options=options, faults=faults,
+        chosen, invariant or None, options=options, faults=faults if is_given(_FAULTS) else None,
         commands=[command_of(text, timed=False)[1] for text in command or ()],
-        bounds=bounds, timing=_timing(**time), stop_at_first=not check_all,
+        bounds=bounds if is_given(f"{_BOUNDS} memory") else None,
+        timing=_timing(**time), stop_at_first=not check_all,
         threads=threads or None, progress=False if quiet else None, **settings,
     )  # fmt: skip
     run = result.counterexample
@@ -134,16 +152,25 @@ def _document(result: CheckResult) -> dict[str, Any]:
     def run_fields(run: Run) -> dict[str, Any]:
         return {"invariant": run.name, "steps": run.steps, "text": str(run)}
 
+    def search_fields(search: CheckResult) -> dict[str, Any]:
+        return {
+            "faults": dataclasses.asdict(search.faults),
+            "bounds": dataclasses.asdict(search.bounds),
+            **{n: getattr(search, n) for n in ("states", "depth", "exhausted", "bounds_hit")},
+        }
+
     fields = (
         "invariants", "violated", "proved", "exhausted", "bounds_hit", "interrupted", "states",
         "transitions", "terminal", "with_leader", "depth", "levels", "seconds", "peak_bytes",
-        "omission_probability", "shortest",
+        "omission_probability", "shortest", "widened", "not_tried", "suggestions",
     )  # fmt: skip
     return {
         "protocol": result.protocol.name,
         "nodes": result.protocol.nodes,
+        "labels": list(result.protocol.labels),
         "options": getattr(result.protocol, "options", {}),
         "verdict": result.verdict,
         **{name: getattr(result, name) for name in fields},
+        "searches": [search_fields(search) for search in result.searches],
         "counterexamples": [run_fields(run) for run in result.counterexamples],
     }

@@ -14,7 +14,19 @@ from electionlab._util.labels import Label
 from electionlab._util.validation import Named, meant
 
 # The words that protocols have for an epoch. Asking for another protocol's word gets its own error.
-_EPOCH_WORDS = ("term", "ballot", "view", "group", "lease")
+EPOCH_WORDS = ("term", "ballot", "view", "group", "lease")
+
+
+def state_fields(disk: Any, memory: Any) -> dict[str, Any]:
+    """Returns the fields of a node's disk and memory by name. The disk wins if both have a name."""
+    parts = [part for part in (disk, memory) if isinstance(part, dict)]
+    # If the cluster has a `Resource`, the election protocol's fields are nested under the key
+    # "election", so search there too.
+    parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
+    fields: dict[str, Any] = {}
+    for part in parts:
+        fields |= {name: value for name, value in part.items() if name not in fields}
+    return fields
 
 
 def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str] = ()) -> Exception:
@@ -22,7 +34,7 @@ def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str]
     start = f"{type(owner).__name__} has no attribute {name!r}"
     if name.startswith("_"):
         return AttributeError(start)  # dir() itself asks for such names
-    if name in _EPOCH_WORDS:
+    if name in EPOCH_WORDS:
         return AttributeError(f"{start}: this protocol has no {name}s; use .{epoch_word}")
     return no_attribute(type(owner).__name__, name, (*dir(owner), epoch_word, *more))
 
@@ -170,14 +182,7 @@ class Node:
         return self.node
 
     def _fields(self) -> dict[str, Any]:
-        parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
-        # If the cluster has a `Resource`, the election protocol's fields are nested under the key
-        # "election", so search there too.
-        parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
-        fields: dict[str, Any] = {}
-        for part in parts:
-            fields |= {name: value for name, value in part.items() if name not in fields}
-        return fields
+        return state_fields(self.disk, self.memory)
 
     def __getitem__(self, field: str) -> Any:
         fields = self._fields()

@@ -76,7 +76,7 @@ def a_list_goes_round_once(state: CheckedState) -> bool:
 def the_living_agree_on_a_live_leader(state: CheckedState) -> bool:
     """All nodes that are up have ended their elections and follow one node that is up."""
     up = [node for node in state.nodes if node["role"] != "down"]
-    leaders = {0 if node["role"] == "candidate" else node["leader"] for node in up}
+    leaders = {None if node["role"] == "candidate" else node["leader"] for node in up}
     return len(leaders) == 1 and leaders <= {node["node"] for node in up}
 
 

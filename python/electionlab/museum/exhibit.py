@@ -118,6 +118,7 @@ class Exhibit:
             name: getattr(self, name)
             for name in ("faults", "bounds", "timing", "network", "commands", "initial_leader")
         }
+        asked["bounds"] = self.bounds or Bounds()
         goal: Any = self.breaks
         if self.eventually:
             return check_eventually(protocol, goal, **asked)

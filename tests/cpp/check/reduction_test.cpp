@@ -145,7 +145,7 @@ Value::Dict random_request(Dice& dice) {
             {"faults", faults},
             {"bounds", bounds},
             {"commands", commands},
-            {"initial_leader", dice.one_in(4) ? 1 : 0},
+            {"initial_leader", dice.one_in(4) ? Value(1) : Value()},
             {"invariants", Value::List{"one_leader_per_epoch", "one_leader_at_a_time"}}};
 }
 

@@ -47,7 +47,7 @@ def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
         for node in state.nodes:
             real = cluster.node(node["node"])
             assert (real.role, real.leader or 0, real.epoch) == (
-                node["role"], node["leader"] or 0, node["epoch"],
+                node["role"], node["leader"], node["epoch"],
             )  # fmt: skip
             fields = cluster._node_fields(node["node"])
             for part in ("disk", "durable", "memory"):
@@ -115,6 +115,7 @@ def test_a_lease_that_is_held_forever_is_proved_safe() -> None:
         "one_leader_at_a_time",
         timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10, rates={3: 1.25}),
         sometimes={"both have led": lambda s: s.nodes[2]["epoch"] == 2, "one": somebody_leads},
+        bounds=el.checker.Bounds(),
     )
     assert result.proved, str(result)
     assert result.witnesses["both have led"] is None
@@ -221,6 +222,7 @@ def heartbeats(**timing: Any) -> el.checker.CheckResult:
         "one_leader_at_a_time",
         timing=el.checker.Timing(tick_ms=50, one_way_delay_ms=(0, 50), **timing),
         faults=el.checker.Budget(partitions=1 if timing.get("rates") else 0),
+        bounds=el.checker.Bounds(),
     )
 
 

@@ -38,7 +38,7 @@ def test_raft_keeps_its_invariants_with_one_term_one_crash_and_one_loss() -> Non
 
 
 def test_a_finite_protocol_is_proved_safe() -> None:
-    result = el.check(el.LeLann(3))
+    result = el.check(el.LeLann(3), bounds=el.checker.Bounds())
     assert result.proved
     assert result.bounds_hit == []
     assert result.terminal > 0
@@ -64,7 +64,7 @@ def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
     for node in state.nodes:
         real = cluster.node(node["node"])
         assert (real.role, real.leader or 0, real.epoch) == (
-            node["role"], node["leader"] or 0, node["epoch"],
+            node["role"], node["leader"], node["epoch"],
         )  # fmt: skip
         fields = cluster._node_fields(node["node"])
         for part in ("disk", "durable", "memory"):
@@ -165,6 +165,7 @@ def test_every_kind_of_step_matches_the_simulator(
         faults=el.checker.Budget(**faults),
         commands=[el.actions.command(1, "Greet")],
         sometimes={"it": shows},
+        bounds=el.checker.Bounds(),
     )
     run = result.witnesses["it"]
     assert run is not None
@@ -217,6 +218,7 @@ def test_bully_is_safe_when_messages_come_in_time_and_nodes_only_crash(crashes: 
         timing=IN_TIME,
         faults=el.checker.Budget(crashes=crashes, restarts=0),
         sometimes={"the lowest leads": lambda state: state.leaders == [1]},
+        bounds=el.checker.Bounds(),
     )
     assert result.proved, str(result)
     assert (result.witnesses["the lowest leads"] is not None) == (crashes == 2)
@@ -234,7 +236,13 @@ def test_bully_is_refuted_once_an_assumption_is_dropped(
     delay_ms: tuple[float, float], faults: el.checker.Budget
 ) -> None:
     timing = el.checker.Timing(tick_ms=5, one_way_delay_ms=delay_ms)
-    result = el.check(timed_bully(), "one_leader_at_a_time", timing=timing, faults=faults)
+    result = el.check(
+        timed_bully(),
+        "one_leader_at_a_time",
+        timing=timing,
+        faults=faults,
+        bounds=el.checker.Bounds(),
+    )
     run = result.counterexample
     assert run is not None, str(result)
     ticks = [step["step"] for step in run.steps].count("tick")
@@ -253,6 +261,7 @@ def test_a_timed_check_fires_a_timer_when_it_is_due(drift: float, ticks: int) ->
         [],
         timing=el.checker.Timing(tick_ms=0.25, one_way_delay_ms=5, clock_drift=drift),
         sometimes={"fired": lambda state: state.nodes[0]["memory"]["fired"] == 1},
+        bounds=el.checker.Bounds(),
     ).witnesses["fired"]
     assert run is not None
     assert [step["step"] for step in run.steps] == ["tick"] * ticks + ["fire"]
@@ -264,7 +273,9 @@ def test_a_timed_check_delivers_a_message_within_its_delay_range() -> None:
 
     for least, most in ((2, 2), (1, 3), (0, 1)):
         timing = el.checker.Timing(tick_ms=1, one_way_delay_ms=(least, most))
-        result = el.check(Recording(2), [], timing=timing, sometimes={"heard": heard})
+        result = el.check(
+            Recording(2), [], timing=timing, sometimes={"heard": heard}, bounds=el.checker.Bounds()
+        )
         run = result.witnesses["heard"]
         assert run is not None
         assert [step["step"] for step in run.steps].count("tick") == least
@@ -273,6 +284,7 @@ def test_a_timed_check_delivers_a_message_within_its_delay_range() -> None:
             Recording(2),
             lambda state: state.nodes[1]["memory"]["heard"] == 1 or bool(state.messages),
             timing=timing,
+            bounds=el.checker.Bounds(),
         )
         assert late.proved
 
@@ -295,7 +307,8 @@ def test_a_progress_callback_can_stop_a_search_with_a_partial_result() -> None:
     result = el.check(el.Raft(3), bounds=el.checker.Bounds(epoch=2, copies=1), progress=progress)
     assert len(reports) == 3
     assert set(reports[0]) == {
-        "states", "transitions", "handler_calls", "depth", "frontier", "bytes", "seconds",
+        "states", "transitions", "handler_calls", "comparisons", "depth", "frontier", "bytes",
+        "seconds",
     }  # fmt: skip
     assert result.interrupted
     assert not result.exhausted
@@ -417,7 +430,8 @@ def ended(state: el.checker.CheckedState) -> bool:
 
 
 def agreed(state: el.checker.CheckedState) -> bool:
-    return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
+    leaders = {node.leader for node in state.nodes}
+    return len(leaders) == 1 and None not in leaders
 
 
 def test_a_cycle_is_a_liveness_counterexample() -> None:

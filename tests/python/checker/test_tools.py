@@ -19,7 +19,7 @@ import pytest
 import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.graph import label_of
-from electionlab.checker.shrinking import _by_hand, _Trials
+from electionlab.checker.shrinking import _by_hand, _Trials, _watch_for
 from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
 from tests.waiting import DEADLINE_S, read_until
 
@@ -285,7 +285,7 @@ def test_a_state_that_cannot_be_compared_raises_a_check_error(at_start: bool, st
     with pytest.raises(
         el.checker.CheckError, match=r"memory\.kept=<object.*must be made of"
     ) as caught:
-        el.check(Growing(2, at_start=at_start), [])
+        el.check(Growing(2, at_start=at_start), [], bounds=el.checker.Bounds())
     assert caught.value.result.states == states
     assert caught.value.result.depth == 0
     with pytest.raises(el.checker.CheckError, match=r"memory\.kept"):
@@ -341,7 +341,7 @@ def test_shrinking_gives_a_short_run_in_which_every_step_is_needed(
     assert broken(run.cluster())
     assert not broken(run.cluster(len(run) - 1))
     # Removing any step removes the violation. Steps that become impossible are skipped.
-    trials = _Trials(cluster, invariant, None)
+    trials = _Trials(_by_hand(cluster, record=False), _watch_for(invariant))
     for left_out in range(len(run)):
         rest = run.steps[:left_out] + run.steps[left_out + 1 :]
         assert trials.violating(rest) is None, left_out
@@ -500,7 +500,7 @@ def test_state_graphs_name_a_bad_argument() -> None:
         el.checker.state_graph(el.LeLann(2), limit=0)
     with pytest.raises(ValueError, match="threads=3: must be one of faults, bounds"):
         el.checker.state_graph(el.LeLann(2), threads=3)
-    result = pickle.loads(pickle.dumps(el.check(el.LeLann(2))))
+    result = pickle.loads(pickle.dumps(el.check(el.LeLann(2), bounds=el.checker.Bounds())))
     assert result.states == 13
     with pytest.raises(ValueError, match="was pickled"):
         result.graph()

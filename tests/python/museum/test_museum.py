@@ -154,7 +154,8 @@ def test_cluster_states_match_the_checkers_states() -> None:
 
 def test_a_lasso_prints_its_cycle_once() -> None:
     def agreed(state: el.checker.CheckedState) -> bool:
-        return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
+        leaders = {node.leader for node in state.nodes}
+        return len(leaders) == 1 and None not in leaders
 
     exhibit = museum.Exhibit(
         name="lost", title="Lost", group="B", story="A lost message ends it.", sources=("none",),

@@ -66,6 +66,7 @@ def test_bully_that_requires_followers_is_safe_in_a_partition(
         faults=faults,
         initial_leader=initial_leader,
         sometimes={"node 2 leads": lambda state: state.leaders == [2]},
+        bounds=el.checker.Bounds(),
     )
     assert result.proved, result
     assert result.witnesses["node 2 leads"] is not None
@@ -79,6 +80,7 @@ def test_a_pause_breaks_bully_even_if_it_requires_followers(minimum_nodes: int) 
         timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10),
         faults=el.checker.Budget(pauses=1),
         initial_leader=3,
+        bounds=el.checker.Bounds(),
     )
     assert result.violated, result
 

@@ -58,7 +58,8 @@ bool Collector::has_all_witnesses() const {
                        [](const auto& witness) { return witness.has_value(); });
 }
 
-bool Collector::should_continue(std::int64_t states, std::int64_t frontier, std::int64_t bytes) {
+bool Collector::should_continue(std::int64_t states, std::int64_t frontier, std::int64_t bytes,
+                                std::int64_t comparisons) {
     const Bounds& bounds = space_.settings().bounds;
     result.peak_bytes = std::max(result.peak_bytes, bytes);
     if (bounds.states && states >= *bounds.states) {
@@ -77,7 +78,7 @@ bool Collector::should_continue(std::int64_t states, std::int64_t frontier, std:
         stops_ = true;
     }
     if (settings_.progress && !settings_.progress({states, result.transitions, result.depth,
-                                                   frontier, bytes, seconds()})) {
+                                                   frontier, bytes, seconds(), comparisons})) {
         result.interrupted = true;
         stops_ = true;
     }

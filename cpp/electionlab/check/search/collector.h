@@ -34,7 +34,8 @@ class Collector {
         return settings_.stop_at_first && !result.violations.empty();
     }
     /// Checks the bounds and calls the progress callback. Returns false if the search must stop.
-    bool should_continue(std::int64_t states, std::int64_t frontier, std::int64_t bytes);
+    bool should_continue(std::int64_t states, std::int64_t frontier, std::int64_t bytes,
+                         std::int64_t comparisons = 0);
     void hit(const char* bound);
     void hit(const CutOff& cut_off);
     [[nodiscard]] bool stops() const { return stops_; }

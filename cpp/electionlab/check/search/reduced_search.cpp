@@ -241,16 +241,18 @@ class ReducedSearch {
     }
 
     void report_progress(std::size_t waiting) {
-        std::size_t bytes = level_.capacity() * sizeof(StateId);
+        std::size_t bytes = level_.capacity() * sizeof(StateId), comparisons = 0;
         for (const Shard& shard : shards_) {
             bytes += shard.table.bytes();
+            comparisons += shard.table.comparisons();
             waiting += shard.table.size() - shard.level_begin;
         }
         for (Thread& thread : threads_) {
             result_.transitions += std::exchange(thread.transitions, 0);
         }
         collector_.should_continue(states(), static_cast<std::int64_t>(waiting),
-                                   static_cast<std::int64_t>(bytes));
+                                   static_cast<std::int64_t>(bytes),
+                                   static_cast<std::int64_t>(comparisons));
     }
 
     std::size_t shard_of(GlobalState state, Thread& own) const {

@@ -22,6 +22,8 @@ struct Progress {
     std::int64_t frontier = 0;  ///< states found but not yet expanded
     std::int64_t bytes = 0;
     double seconds = 0;
+    /// How many pairs of states a reduction has had to compare. It is 0 without a reduction.
+    std::int64_t comparisons = 0;
 };
 
 /// The order in which a search explores the states.

@@ -51,6 +51,7 @@ class SubsumptionTable {
                 permutations_.push_back(i);
             }
         }
+        comparisons_ += group_->size() * permutations_.size();
         return !group_->empty();
     }
 
@@ -91,6 +92,8 @@ class SubsumptionTable {
 
     [[nodiscard]] const Entry& operator[](std::size_t index) const { return entries_[index]; }
     [[nodiscard]] std::size_t size() const { return entries_.size(); }
+    /// The total size of the groups that were selected, which is what the comparisons cost.
+    [[nodiscard]] std::size_t comparisons() const { return comparisons_; }
     /// Estimates the memory in use, including the overhead of the allocator and the hash table.
     [[nodiscard]] std::size_t bytes() const {
         return entries_.capacity() * sizeof(Entry) + size() * (sizeof(Summary) + 16) +
@@ -143,6 +146,7 @@ class SubsumptionTable {
     const Space& space_;
     std::vector<Entry> entries_;
     std::size_t words_ = 0;
+    std::size_t comparisons_ = 0;
     // The summaries of the stored states, grouped by the hash that `key` returns.
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
     // The entry of `groups_` that belongs to the state last passed to `select`.

@@ -9,6 +9,7 @@
 
 #include "electionlab/core/distribution.h"
 #include "electionlab/core/ids.h"
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/view.h"
@@ -40,7 +41,7 @@ struct FaultBudget {
     /// Whether the run starts with the first partition of `partition_family` already in place.
     bool cut_from_start = false;
 
-    static FaultBudget from_value(const Value& value, NodeId actors);
+    static FaultBudget from_value(const Value& value, NodeId actors, const NodeLabels& labels);
 };
 
 /// The network model, which decides which of the messages in flight may arrive next.
@@ -70,7 +71,7 @@ struct Timing {
     /// clocks show the time since the start of the run.
     std::optional<Duration> until{};
 
-    static Timing from_value(const Value& value, NodeId actors);
+    static Timing from_value(const Value& value, NodeId actors, const NodeLabels& labels);
 };
 
 /// Limits on the search. States beyond a bound are not explored, and the result names each bound

@@ -59,12 +59,12 @@ void Partitions::add(const Groups& groups, bool one_way) {
     all_.push_back(std::move(partition));
 }
 
-std::string Partitions::text(std::uint32_t number) const {
+std::string Partitions::text(std::uint32_t number, const NodeLabels& labels) const {
     std::string text;
     for (const std::vector<NodeId>& group : groups(number)) {
         text += text.empty() ? "" : is_one_way(number) ? " -/-> " : " | ";
         for (std::size_t i = 0; i < group.size(); ++i) {
-            text += (i == 0 ? "" : " ") + std::to_string(group[i]);
+            text += (i == 0 ? "" : " ") + labels.text(group[i]);
         }
     }
     return text;

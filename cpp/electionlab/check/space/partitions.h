@@ -27,7 +27,7 @@ class Partitions {
     /// Whether only messages from the first group to the second are cut.
     [[nodiscard]] bool is_one_way(std::uint32_t number) const { return all_[number].one_way; }
     /// Formats a partition as "1 2 | 3", or as "1 2 -/-> 3" if it is one-way.
-    [[nodiscard]] std::string text(std::uint32_t number) const;
+    [[nodiscard]] std::string text(std::uint32_t number, const NodeLabels& labels) const;
 
  private:
     struct Partition {

@@ -339,8 +339,8 @@ std::string Space::wrongly_stale() {
                 acts = r.after != before || !r.sends.empty() || r.broken != 0;
             }
             if (acts || !stays) {
-                return "node " + std::to_string(local.node) + " calls " +
-                       show(rules_.message_value(m)) + " stale, but it " +
+                return "node " + rules_.labels().text(local.node) + " calls " +
+                       show(rules_.labels().labelled(rules_.message_value(m))) + " stale, but it " +
                        (acts ? "acts on it" : "no longer calls it stale after another event");
             }
         }
@@ -352,7 +352,7 @@ std::string Space::wrongly_stale() {
 
 std::string Space::partition_text(GlobalState state) const {
     const std::uint32_t number = used(state).partition();
-    return number == 0 ? "" : partitions_.text(number - 1);
+    return number == 0 ? "" : partitions_.text(number - 1, rules_.labels());
 }
 
 Value Space::state_value(GlobalState state) const {

@@ -16,7 +16,7 @@ bool Epochs::shifts(const Invocation& invocation, const Outcome& first) {
         throw std::runtime_error(
             std::string(instance_.description().about.name) +
             ": the fields declared by is_epoch do not behave like epochs: node " +
-            std::to_string(invocation.node.node) +
+            instance_.labels.text(invocation.node.node) +
             " acts differently when all of them are increased");
     }
     return same;

@@ -40,10 +40,11 @@ Duration horizon_of(const AnyProtocol& protocol, const void* options, const Opti
 
 ProtocolInstance::ProtocolInstance(const AnyProtocol& of, std::shared_ptr<const void> with,
                                    NodeId nodes, NodeId leader, std::optional<Clocks> time,
-                                   const Value& by_node)
+                                   const Value& by_node, const NodeLabels& member_labels)
     : protocol(of),
       options(std::move(with)),
-      own_options(ClusterOptions{&of, options.get(), nodes}.read(by_node)),
+      labels(member_labels.with_services(ClusterOptions{&of, options.get(), nodes}.services())),
+      own_options(ClusterOptions{&of, options.get(), nodes, labels}.read(by_node)),
       members(nodes),
       actors(count_actors(of, options.get(), nodes)),
       initial_leader(leader),
@@ -55,7 +56,7 @@ ProtocolInstance::ProtocolInstance(const AnyProtocol& of, std::shared_ptr<const 
         if (const std::uint64_t early = of.write_rules(options_of(node)).early(); early != 0) {
             const auto kind = static_cast<std::size_t>(std::countr_zero(early));
             invalid("protocol", show(description().about.name),
-                    "with these options, node " + std::to_string(node) + " sends " +
+                    "with these options, node " + labels.text(node) + " sends " +
                         description().messages[kind].name +
                         " without waiting for its disk. The checker completes every write at once, "
                         "so it would miss a crash between the two. Let all messages wait for the "

@@ -55,10 +55,11 @@ class ProtocolInstance {
     /// 64 timers.
     ProtocolInstance(const AnyProtocol& protocol, std::shared_ptr<const void> options,
                      NodeId members, NodeId initial_leader, std::optional<Clocks> clocks,
-                     const Value& by_node);
+                     const Value& by_node, const NodeLabels& member_labels);
 
     const AnyProtocol& protocol;
     const std::shared_ptr<const void> options;
+    const NodeLabels labels;  ///< of the members and services
     const OptionsByNode own_options;
     const NodeId members;
     const NodeId actors;

@@ -25,7 +25,7 @@ class ProtocolRules final : public Rules {
     ProtocolRules(const AnyProtocol& protocol, std::shared_ptr<const void> options, NodeId members,
                   RulesRequest request)
         : instance_(protocol, std::move(options), members, request.initial_leader,
-                    std::move(request.clocks), request.options),
+                    std::move(request.clocks), request.options, request.labels),
           handlers_(instance_, std::move(request.commands)),
           clock_model_(instance_, handlers_),
           epochs_(instance_, handlers_),
@@ -35,6 +35,7 @@ class ProtocolRules final : public Rules {
     const Description& description() const override { return instance_.description(); }
     NodeId members() const override { return instance_.members; }
     NodeId actors() const override { return instance_.actors; }
+    const NodeLabels& labels() const override { return instance_.labels; }
 
     // --- reactions and properties ---
 
@@ -165,7 +166,7 @@ class ProtocolRules final : public Rules {
             if ((node.armed >> slot & 1) != 0) {
                 const NodeId about = timer_about(slot);
                 timers.emplace_back(timer_name(slot) +
-                                    (about == no_node ? "" : " about " + std::to_string(about)));
+                                    (about == no_node ? "" : " about " + labels().text(about)));
             }
         }
         const View& view = locals_[id].view;
@@ -177,7 +178,7 @@ class ProtocolRules final : public Rules {
                            {"disk", protocol.disk_type().to_value(instance_.disk(node))},
                            {"durable", protocol.disk_type().to_value(instance_.stable(node))},
                            {"memory", protocol.memory_type().to_value(instance_.memory(node))},
-                           {"log", protocol.log(node.cell.get())},
+                           {"log", protocol.log(node.cell.get(), labels())},
                            {"timers", std::move(timers)}};
     }
     Value message_value(MessageId id) const override {
@@ -236,7 +237,7 @@ class ProtocolRules final : public Rules {
     void check_determinism() {
         if (twice_ && nondeterminism_.empty() &&
             !handlers_.same(outcome_, handlers_.run(invocation_))) {
-            nondeterminism_ = "node " + std::to_string(invocation_.node.node) +
+            nondeterminism_ = "node " + labels().text(invocation_.node.node) +
                               " does different things on the same input in the same state";
         }
     }

@@ -15,6 +15,7 @@
 
 #include "electionlab/check/storage/stable_array.h"
 #include "electionlab/core/ids.h"
+#include "electionlab/core/node_labels.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/protocol.h"
@@ -127,6 +128,8 @@ struct RulesRequest {
     std::optional<Clocks> clocks{};
     /// Options that differ between nodes, in the form that `ClusterOptions::read` accepts.
     Value options{};
+    /// The labels of the members. They appear only in options and in texts for the user.
+    NodeLabels labels{};
 };
 
 /// A change that a handler made to a timer. `armed` is true if the timer was set, and false if it
@@ -167,6 +170,8 @@ class Rules {
     [[nodiscard]] virtual const Description& description() const = 0;
     [[nodiscard]] virtual NodeId members() const = 0;
     [[nodiscard]] virtual NodeId actors() const = 0;
+    /// The labels of the members and services.
+    [[nodiscard]] virtual const NodeLabels& labels() const = 0;
     /// Returns the state of a node before it starts.
     virtual LocalId initial(NodeId node) = 0;
     /// Runs the handler for `input` on the node state `local`.

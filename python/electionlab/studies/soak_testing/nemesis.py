@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from electionlab import actions
+from electionlab._util.labels import Label
 from electionlab.actions import Action
 from electionlab.model.network import Link
 from electionlab.model.user_protocol import UserProtocol
@@ -27,11 +28,13 @@ LATE_MS = 1000.0
 class _Draw:
     """Draws the random times and nodes of one fault schedule."""
 
-    def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
+    def __init__(
+        self, protocol: Protocol | UserProtocol, actors: Sequence[Label], seed: int
+    ) -> None:
         # Do not reword "storm". The word is part of the random generator's seed, so it determines
         # every fault schedule.
         self.random = random.Random(f"storm {seed}")
-        self.actors = list(range(1, actors + 1))
+        self.actors = list(actors)
         about = protocol.about if isinstance(protocol, Protocol) else {}
         # Leave out the command DeleteLease. Deleting a Kubernetes lease resets its count of leader
         # changes to 0, and the protocol's guarantees assume that this count only grows. See
@@ -54,17 +57,23 @@ class _Draw:
         """Draws the duration of a fault. Most durations are short, so that few faults overlap."""
         return self.span(0.1, 3000 if self.random.random() < 0.1 else 2 * self.pace_ms)
 
-    def node(self) -> int:
+    def node(self) -> Label:
         return self.random.choice(self.actors)
 
-    def someone(self) -> int | str:
-        """Draws the target of a fault, which is a node's number or the word "leader"."""
+    def someone(self) -> Label:
+        """Draws the target of a fault, which is a node's label or the word "leader"."""
         return "leader" if self.random.random() < 0.3 else self.node()
 
-    def some(self) -> list[int]:
+    def some(self) -> list[Label]:
         return self.random.sample(self.actors, self.random.randint(1, len(self.actors)))
 
-    def two(self) -> tuple[int, int]:
+    def value(self, field: dict[str, Any]) -> Any:
+        """Draws a field of a command: some nodes, one node, or a small number."""
+        if field["type"] == "nodes":
+            return self.some()
+        return self.node() if field.get("is_node") else self.actors.index(self.node()) + 1
+
+    def two(self) -> tuple[Label, Label]:
         one, other = self.random.sample(self.actors, 2)
         return one, other
 
@@ -82,7 +91,8 @@ def _pause(draw: _Draw) -> FaultAndRepair:
 
 
 def _partition(draw: _Draw) -> FaultAndRepair:
-    left, right = sides(draw.random, len(draw.actors))
+    ranks = sides(draw.random, len(draw.actors))
+    left, right = ([draw.actors[rank - 1] for rank in side] for side in ranks)
     return actions.partition(left, right), actions.heal(left, right, both_ways=True)
 
 
@@ -150,10 +160,7 @@ def _early_timer(draw: _Draw) -> FaultAndRepair:
 
 def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
     command = draw.random.choice(draw.commands)
-    fields = {
-        field["name"]: draw.some() if field["type"] == "nodes" else draw.node()
-        for field in command["fields"]
-    }
+    fields = {field["name"]: draw.value(field) for field in command["fields"]}
     return actions.command(node or draw.someone(), command["name"], **fields), None
 
 
@@ -200,7 +207,7 @@ _BETWEEN = ("partition", "one-way cut", "isolation", "loss", "late messages", "c
 
 def fault_schedule(
     protocol: Protocol | UserProtocol,
-    actors: int,
+    actors: Sequence[Label],
     kinds: Sequence[str],
     end_ms: float,
     seed: int,
@@ -213,13 +220,13 @@ def fault_schedule(
 
     Args:
         protocol: The protocol under test.
-        actors: The number of members and services.
+        actors: The labels of the members and services.
         kinds: Names from `KINDS`.
         end_ms: All faults happen before this time.
         seed: The seed of the schedule.
     """
     draw = _Draw(protocol, actors, seed)
-    absent = {*(_BETWEEN if actors == 1 else ())}
+    absent = {*(_BETWEEN if len(actors) == 1 else ())}
     absent |= {"early timer"} if not draw.timers else set()
     absent |= {"command"} if not draw.commands else set()
     possible = [kind for kind in kinds if kind not in absent]
@@ -228,7 +235,7 @@ def fault_schedule(
     chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
     diskless = protocol.name in DISKLESS and "crash" in chosen
     if diskless:
-        harmless = {*_HARMLESS, *(("crash",) if actors > 2 else ())}
+        harmless = {*_HARMLESS, *(("crash",) if len(actors) > 2 else ())}
         chosen = [kind for kind in chosen if kind in harmless]
     found: list[tuple[float, Action]] = []
     now = 0.0
@@ -265,7 +272,10 @@ def delays_messages(fault: Action) -> bool:
 
 
 def final_repairs(
-    protocol: Protocol | UserProtocol, actors: int, faults: Sequence[Action], end_ms: float
+    protocol: Protocol | UserProtocol,
+    actors: Sequence[Label],
+    faults: Sequence[Action],
+    end_ms: float,
 ) -> list[Action]:
     """Returns the actions that repair everything at the end of a fault schedule."""
     done = {fault["do"]["action"] for fault in faults}
@@ -276,7 +286,7 @@ def final_repairs(
     # An earlier command may have told a node to stop campaigning. The commands Run and Campaign
     # make it take part in elections again.
     again = [c["name"] for c in about["commands"] if c["name"] in ("Run", "Campaign")]
-    for node in range(1, actors + 1):
+    for node in actors:
         if "set_clock" in done:
             found.append(actions.set_clock(node, drift_ppm=0))
         if "slow" in done:

@@ -74,7 +74,7 @@ def _ahead_of_the_leader(cluster: Cluster) -> bool:
     Three conditions must hold. There is exactly one leader. At least one node does not follow that
     leader. Every such node has a later epoch than the leader.
     """
-    nodes = [cluster.node(node) for node in range(1, cluster.actors + 1)]
+    nodes = [cluster.node(node) for node in cluster.labels]
     leaders = [node for node in nodes if node.role == "leader"]
     if len(leaders) != 1:
         return False

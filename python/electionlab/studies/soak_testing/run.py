@@ -18,13 +18,14 @@ import random
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from electionlab._core import run_scenario
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import CountCallback, counted
+from electionlab._util.labels import Label
+from electionlab._util.progress import CountCallback, counted, show_status
 from electionlab._util.validation import above_zero, path_of, truth, whole_number
 from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
@@ -96,9 +97,9 @@ class _Schedule:
     """A cluster's configuration and the faults to inject into it."""
 
     protocol: AnyProtocol
-    actors: int
+    actors: Sequence[Label]
     faults: tuple[Action, ...]
-    initial_leader: int | None
+    initial_leader: Label | None
     write_mode: str
     one_leader_at_a_time: bool
     bound_ms: float
@@ -178,16 +179,36 @@ class _Schedule:
             found.append(self.play(cluster))
         return found
 
-    def shrunk(self, trial: int, broken: str) -> Failure:
+    def shrunk(self, trial: int, broken: str, on_replay: Callable[[], object]) -> Failure:
         """Reduces a failed run to a minimal set of faults that still causes the same failure."""
+        left, replays = len(self.faults), itertools.count(1)
 
-        def fails(faults: Sequence[Action]) -> bool:
+        def fails(faults: Sequence[Action], until_ms: float | None = None) -> bool:
+            nonlocal left
+            on_replay()
+            show_status(f"shrinking a failed run: {left} faults left, replay {next(replays)}")
             some = dataclasses.replace(self, faults=tuple(faults))
-            return some.play(some.cluster(trial)).broken == broken
+            cluster = some.cluster(trial)
+            if until_ms is None:
+                found = some.play(cluster).broken
+            else:
+                cluster.run(until=until_ms, stop="violation")
+                found = cluster.violations[0]["invariant"] if cluster.violations else ""
+            left = len(faults) if found == broken else left
+            return found == broken
 
-        if not fails(self.faults):
+        cluster = self.cluster(trial)
+        if self.play(cluster).broken != broken:
             raise RuntimeError(f"trial {trial} of seed {self.seed} could not be reproduced")
-        fewest = tuple(smallest(self.faults, fails))
+        faults: Sequence[Action] = self.faults
+        if cluster.violations:
+            # Most replays are saved by first shrinking the part of the run up to the violation.
+            end_ms = min(cluster.violations[0]["at_ms"] + 1, self.faults_ms - 1)
+            early = [fault for fault in faults if fault["at_ms"] <= end_ms]
+            if fails(early, end_ms):
+                faults = smallest(early, lambda some: fails(some, end_ms))
+        fewest = tuple(smallest(faults, fails))
+        show_status("")
         return Failure(broken, fewest, dataclasses.replace(self, faults=fewest), trial)
 
 
@@ -219,7 +240,11 @@ class Failure:
     def scenario(self) -> str:
         """The failed run as the text of a scenario file, which `electionlab run` can replay."""
         schedule, protocol = self._schedule, self._schedule.protocol
-        config = {"trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time}
+        config: dict[str, Any] = {
+            "trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time,
+        }  # fmt: skip
+        if not isinstance(protocol.nodes_as_given, int):
+            config["labels"] = protocol.nodes_as_given
         given: dict[str, Any] = {
             "nodes": protocol.nodes, "seed": schedule.seed, "write_mode": schedule.write_mode,
             "initial_leader": schedule.initial_leader, "config": config,
@@ -290,16 +315,17 @@ class Soak:
         ) + (f"; {self.limited:,} did not agree because of a known limit" if self.limited else "")
 
 
-def _leader_of(protocol: AnyProtocol, node: int) -> int | None:
-    """Returns ``node`` if the protocol accepts that node as the initial leader, or else None.
+def _leader_of(protocol: AnyProtocol, rank: int) -> Label | None:
+    """Returns the member of this rank, counted from 1, if it can be the initial leader.
 
-    With None, the cluster starts without a leader.
+    Otherwise, and for the rank 0, it returns None, and the cluster starts without a leader.
     """
+    node = protocol.labels[rank - 1] if rank else None
     try:
-        Cluster(protocol, initial_leader=node or None, seed=0, record=False)
+        Cluster(protocol, initial_leader=node, seed=0, record=False)
     except ValueError:
         return None
-    return node or None
+    return node
 
 
 def _total(faults: Mapping[str, int]) -> int:
@@ -316,7 +342,7 @@ def _schedules(
     """Yields fault schedules forever, for each of the protocols in turn."""
     for number, protocol in enumerate(itertools.cycle(protocols)):
         draw = random.Random(f"soak {seed} {number}")
-        actors = Cluster(protocol, seed=0, record=False).actors
+        actors = Cluster(protocol, seed=0, record=False).labels
         bound_ms = within_ms or agreement_ms(protocol, FAULTS_MS)
         faults_ms = max(FAULTS_MS, 1.5 * bound_ms)
         spared = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
@@ -366,7 +392,8 @@ def _play(
                     if not outcome.broken:
                         agreed_ms = max(agreed_ms, outcome.agreed_ms)
                     elif len(failures) < max_failures:
-                        failures.append(played.shrunk(trial, outcome.broken))
+                        alive = partial(on_progress, injected, wanted)
+                        failures.append(played.shrunk(trial, outcome.broken, alive))
     return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
 
 
@@ -402,7 +429,8 @@ def soak(
         save: A folder in which to save each failure as a file for `electionlab run`.
         max_failures: How many failures to shrink. The others are only counted.
         progress: Whether to show a progress bar, or a function to call with the injected and the
-            requested number of faults. By default, a bar appears after a few seconds.
+            requested number of faults. By default, a bar appears after a few seconds. It also
+            shows how far the shrinking of a failed run has got.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
