@@ -18,6 +18,8 @@ from electionlab.checker.counterexample import CheckedState, in_words
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from electionlab.plot.sizes import Size
+
 
 class GraphState(NamedTuple):
     """One reachable state of the cluster, as a vertex of a `StateGraph`.
@@ -126,11 +128,18 @@ class StateGraph:
         whole = "all" if self.complete else "the nearest"
         return f"<StateGraph {whole} {len(self.states)} states, {len(self.steps)} steps>"
 
-    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+    def plot(
+        self,
+        *,
+        ax: Axes | None = None,
+        labels: bool | None = None,
+        legend: bool = True,
+        size: Size | None = None,
+    ) -> Axes:
         """Draws the graph with `plot_state_graph`. A state's colour shows its number of leaders."""
         from electionlab.checker.plot import plot_state_graph
 
-        return plot_state_graph(self, ax=ax, **options)
+        return plot_state_graph(self, ax=ax, labels=labels, legend=legend, size=size)
 
     def _repr_svg_(self) -> str:
         from electionlab.plot.svg_export import svg

@@ -967,7 +967,7 @@ class Cluster(Interventions, _core.Cluster):
         )
 
     def _repr_html_(self) -> str:
-        """Renders the cluster for a notebook, as a ring diagram and a table of the nodes.
+        """Renders the cluster for a notebook, as a diagram and a table of the nodes.
 
         The diagram is omitted if the cluster is too large.
         """

@@ -110,7 +110,7 @@ def animation_svg(
         *_legend(trace, flights, shown),
     ]
     if note:
-        parts.append(_text(20, _HEIGHT - 14, note, size=14, colour=style.VERMILLION))
+        parts.append(_text(_RIGHT, 78, note, size=14, anchor="end", colour=style.VERMILLION))
     title = html.escape(f"{message} ({lanes.describe(trace)})")
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH:g} {_HEIGHT:g}" '
@@ -270,7 +270,7 @@ def _places(node_map: NodeMap) -> list[tuple[float, float]]:
 
 
 def _radius(node_map: NodeMap) -> float:
-    return max(4.0, min(27.0, 0.75 * _RADIUS * node_map.node_diameter()))
+    return max(4.0, min(27.0, 0.45 * _RADIUS * node_map.node_diameter()))
 
 
 def _lines(node_map: NodeMap, links: Iterable[Link], more: str) -> str:
@@ -303,8 +303,8 @@ def _cuts(shown: lanes.Lanes, node_map: NodeMap, sheet: _Keyframes) -> list[str]
         words = timeline.describe_cut(span.links, node_map.labels, node_map.members)
         still = 1.0 if seen[1] >= shown.end_ms else 0.0
         more = _animated(sheet.seen([seen]), still)
-        size = min(15, 1100 / len(words))
-        found.append(_text(20, 62, words, size=size, colour=style.VERMILLION, more=more))
+        size = min(15, 800 / len(words))
+        found.append(_text(20, _HEIGHT - 6, words, size=size, colour=style.VERMILLION, more=more))
         cut = {(min(link), max(link)) for link in node_map.drawn_cuts(span.links)}
         if node_map.links:
             dashed = f' stroke="{style.VERMILLION}" stroke-width="2" stroke-dasharray="4 6"'
@@ -329,9 +329,11 @@ def _nodes(shown: lanes.Lanes, node_map: NodeMap, sheet: _Keyframes) -> list[str
         x, y = places[node - 1]
         still = 1.0 if last[node] == role else 0.0
         more = _animated(sheet.seen(seen_in), still)
+        # An outline in the node's colour keeps a label readable where it is wider than the shape.
+        outline = f' stroke="{style.ROLES[role].colour}" stroke-width="3" paint-order="stroke"'
         label = _text(
             x, y + size * 0.36, names[node - 1] if inside and node <= members else "", size=size,
-            anchor="middle", weight="bold", colour=style.ROLES[role].text,
+            anchor="middle", weight="bold", colour=style.ROLES[role].text, more=outline,
         )  # fmt: skip
         found.append(f"<g{more}>{_shape(role, x, y, radius)}{label}</g>")
     services = timeline.actor_names(shown.trace)[members:]

@@ -74,7 +74,7 @@ def plot_logs(
     Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, Figure 7.
     """
     name = cluster.protocol.name
-    nodes = [n for n in cluster.nodes.values() if n.kind == "member" and n.log is not None]
+    nodes = [n for n in map(cluster.node, cluster.protocol.topology.order) if n.log is not None]
     if not nodes:
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
     logs, word, pitch = [n.log or [] for n in nodes], epoch_word(name), _LARGE + 8

@@ -167,7 +167,7 @@ def test_bad_arguments_are_refused(trace: el.Trace, tmp_path: Path) -> None:
         ({"max_messages": -1}, "max_messages=-1"),
         ({"kinds": ["Nothing"]}, "'Nothing' is not one of"),
         ({"start_ms": 600, "end_ms": 5}, "end_ms=5"),
-        ({"path": tmp_path / "animation.png"}, "must end in .svg"),
+        ({"path": tmp_path / "animation.png"}, "must end in .svg or .gif"),
     ):
         with pytest.raises(ValueError, match=said):
             trace.animate(**options)
