@@ -241,8 +241,8 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
             shape = "circle" if len(names[at]) <= 2 else "round"
             box = {"boxstyle": f"{shape},pad=0.1", "facecolor": look.colour, "linewidth": 0}
             style.write(
-                ax, *place, names[at], ha="center", va="center_baseline", zorder=6, weight="bold",
-                color=look.text, fontsize=font, gid=f"label-{label}",
+                ax, place[0], place[1], names[at], ha="center", va="center_baseline", zorder=6,
+                weight="bold", color=look.text, fontsize=font, gid=f"label-{label}",
                 bbox=box if _is_hatched(node.role, diameter) or node.role == "down" else None,
             )  # fmt: skip
         if at < members:

@@ -90,7 +90,8 @@ def save_gif(
 
 def _new_axes(width_in: float, height_in: float) -> Axes:
     width, height = _LEFT_IN + width_in + _RIGHT_IN, _TOP_IN + height_in + _BOTTOM_IN
-    figure = Figure(figsize=(round(width, 1), round(height, 1)), dpi=_DPI, layout="none")
+    figure = Figure(figsize=(round(width, 1), round(height, 1)), dpi=_DPI)
+    figure.set_layout_engine("none")
     FigureCanvasAgg(figure)
     box = (_LEFT_IN / width, _BOTTOM_IN / height, width_in / width, height_in / height)
     return figure.add_axes(box)

@@ -99,7 +99,7 @@ def make_lanes(
         raise ValueError(f"end_ms={end!r}: must be later than start_ms={start!r}")
     labels = trace.labels
     if nodes is None:
-        members = reading_order(trace.topology.numbered(labels[: trace.nodes]))
+        members = map(int, reading_order(trace.topology.numbered(labels[: trace.nodes])))
         return Lanes(trace, (*members, *range(trace.nodes + 1, trace.actors + 1)), start, end)
     if isinstance(nodes, str):
         raise ValueError(f"nodes={nodes!r}: must be a list of nodes, such as [{nodes!r}]")

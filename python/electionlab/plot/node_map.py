@@ -52,7 +52,7 @@ class NodeMap:
     def links(self) -> list[Link]:
         """The links to draw between members. A large all-to-all cluster has none."""
         if self.topology.edges is not None:
-            return list(self.topology.edges)
+            return [(int(a), int(b)) for a, b in self.topology.edges]
         few = self.members <= _MAX_ALL_TO_ALL
         return list(itertools.combinations(range(1, self.members + 1), 2)) if few else []
 
