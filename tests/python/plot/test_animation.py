@@ -165,7 +165,7 @@ def test_bad_arguments_are_refused(trace: el.Trace, tmp_path: Path) -> None:
         ({"seconds": float("nan")}, "seconds=nan"),
         ({"seconds": "9"}, "seconds='9'"),
         ({"max_messages": -1}, "max_messages=-1"),
-        ({"kinds": ["Nothing"]}, "'Nothing' is not one of"),
+        ({"kinds": ["Nothing"]}, "'Nothing': must be one of"),
         ({"start_ms": 600, "end_ms": 5}, "end_ms=5"),
         ({"path": tmp_path / "animation.png"}, "must end in .svg or .gif"),
     ):
