@@ -30,6 +30,7 @@ def failover(protocol: Any) -> el.Cluster:
         assert cluster.run_until_new_leader()
         cluster.restart(leader)
         cluster.run_for(100)
+        assert cluster.run_until_leader()
     return cluster
 
 

@@ -121,7 +121,7 @@ TEST_CASE("paxos: a proposer needs a quorum of promises in its ballot, a duplica
     node.receive(3, Paxos::Promise{{1, 1}, {}});  // a promise for the old ballot
     CHECK(node.state.memory.phase == Phase::preparing);
     node.receive(4, Paxos::Promise{{2, 1}, {}});
-    CHECK(only(node, no_node, Paxos::Accept{{{2, 1}, 1}}));  // a node proposes its own id
+    CHECK(only(node, no_node, Paxos::Accept{{{2, 1}, LogValue::of_node(1)}}));
     CHECK(node.state.disk.accepted == Proposal{{2, 1}, LogValue::of_node(1)});
     CHECK(node.effects.persists());
     node.receive(5, Paxos::Promise{{2, 1}, {}});
@@ -551,7 +551,8 @@ State<Paxos> acceptor_of(std::vector<Proposal> history) {
 
 TEST_CASE("paxos: 'one value chosen' checks every proposal that acceptors ever accepted",
           "[paxos][safety][properties]") {
-    const Proposal one{{1, 1}, 1}, two{{2, 2}, 2}, again{{2, 2}, 1};
+    const Proposal one{{1, 1}, LogValue::of_node(1)}, two{{2, 2}, LogValue::of_node(2)},
+        again{{2, 2}, one.value};
     const auto states = [](std::vector<Proposal> a, std::vector<Proposal> b,
                            std::vector<Proposal> c) {
         return std::vector<State<Paxos>>{acceptor_of(std::move(a)), acceptor_of(std::move(b)),
