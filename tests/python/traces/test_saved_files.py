@@ -141,6 +141,19 @@ def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
     assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
+def test_a_read_only_ring_gives_the_same_gif(tmp_path: Path) -> None:
+    cluster = el.Cluster(el.ChangRoberts(["carol", "alice", "dan", "bob"]), seed=1)
+    cluster.run(until=15)
+    cluster.cut("dan", "bob")
+    cluster.run(until=40)
+    trace = read_only(saved(cluster.trace, tmp_path / "run.jsonl", OTHER_EVENTS, OTHER_SOURCES))
+    trace.seed = cluster.seed  # the caption shows it
+    for name, one in (("live.gif", cluster.trace), ("saved.gif", trace)):
+        one.animate(tmp_path / name, seconds=0.2)
+    assert (tmp_path / "saved.gif").read_bytes() == (tmp_path / "live.gif").read_bytes()
+
+
 def test_a_trace_opens_without_its_library(tmp_path: Path) -> None:
     library = put("protocol", "library", "mine.so")
     trace = read_only(saved(split().trace, tmp_path / "run.jsonl", RENAMED_PROTOCOL, library))
