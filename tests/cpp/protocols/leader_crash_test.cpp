@@ -113,10 +113,10 @@ TEST_CASE("leader crash: a Raft cluster of two elects no new leader, and reports
         Story s("raft", 2, Dict{}, Dict{{"seed", seed}}, false);
         CAPTURE(seed);
         REQUIRE(s.until_agreement(20'000));
-        REQUIRE(s->why_no_leader().empty());
+        REQUIRE(s->explain().state == Diagnosis::State::agreed);
         s.act(Dict{{"action", "crash"}, {"node", "leader"}});
         REQUIRE_FALSE(s.until_leader(10'000));
-        REQUIRE(s->why_no_leader() ==
+        REQUIRE(s->explain().reason ==
                 "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
         REQUIRE(s.violations() == 0);
     }

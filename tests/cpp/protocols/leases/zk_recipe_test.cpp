@@ -373,7 +373,7 @@ TEST_CASE("zk_recipe: the last survivor of nine members leads, because no majori
         REQUIRE(s.until_agreement(1000));
     }
     CHECK(s->monitor().live_members() == 1);
-    CHECK(s->why_no_leader().empty());
+    CHECK(s->explain().state == Diagnosis::State::agreed);
 }
 
 TEST_CASE("zk_recipe: nobody leads while the service is down, and the queue survives its restart",

@@ -751,7 +751,7 @@ TEST_CASE("raft witnesses: a witness votes but never runs for election", "[raft]
         REQUIRE(s.until_agreement(20'000));
         REQUIRE(s.leader() == 3 - leader);
         s.crash(s.leader());
-        REQUIRE(s->why_no_leader().find("no leader is possible: 1 node is up") == 0);
+        REQUIRE(s->explain().reason.find("no leader is possible: 1 node is up") == 0);
     }
 }
 
@@ -783,7 +783,7 @@ TEST_CASE("raft quorum: a leader is elected only if the live nodes form the conf
     s.crash(6);
     CAPTURE(c.quorum.to_json(), c.dead.size());
     s.restart(6);
-    CHECK(s->why_no_leader().empty() == c.lives);
+    CHECK((s->explain().state != Diagnosis::State::impossible) == c.lives);
     CHECK(s.until_leader(10'000) == c.lives);
     CHECK(s.violations() == 0);
 }

@@ -241,7 +241,7 @@ TEST_CASE("raft_log: a cluster grows from one to three and shrinks to one", "[ra
     s.change(3, "RemoveMember", 3);
     CHECK(s.has_note("refuses_change_no_leader_left"));
     s.crash(3);
-    CHECK(s->why_no_leader() == "no leader is possible: no voter is up");
+    CHECK(s->explain().reason == "no leader is possible: no voter is up");
     CHECK(s.violations() == 0);
 }
 
@@ -253,7 +253,7 @@ TEST_CASE("raft_log: adding a voter that is not running yet does not block commi
     s.change(1, "AddVoter", 2, 100);
     s.propose(1, 100);
     CHECK(s.has_note("answers_value_applied", {{"value", 7}}) != bug);
-    CHECK(s->why_no_leader().empty() != bug);
+    CHECK((s->explain().state == Diagnosis::State::cut_off) == bug);
     CHECK((s.measures().no_majority_leader.ns > 0) == bug);
     s.restart(2);
     s.for_ms(200);
