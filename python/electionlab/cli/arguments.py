@@ -198,9 +198,9 @@ def command_of(text: str, *, timed: bool) -> tuple[float, Action]:
     If `timed` is false, the text has no "@TIME" part, and the returned time is 0.
     """
     try:
-        # Split at white space, except inside the brackets of a JSON list.
-        target, name, *words = re.split(r"\s+(?![^\[]*\])", text.strip())
-        fields = {key: json.loads(value) for key, value in (word.split("=") for word in words)}
+        # Split at white space, except inside a JSON string or the brackets of a JSON list.
+        target, name, *words = re.findall(r'(?:"(?:\\.|[^"\\])*"|\[[^\]]*\]|\S)+', text)
+        fields = {key: json.loads(value) for key, value in (word.split("=", 1) for word in words)}
     except ValueError:
         raise ValueError(
             f"--command {text!r}: must be a node, a command and its fields as in JSON, such as "

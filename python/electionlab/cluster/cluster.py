@@ -34,6 +34,7 @@ from electionlab.cluster.outcomes import (
     Nodes,
     NoLeader,
 )
+from electionlab.cluster.requests import request, why_refused
 from electionlab.model.network import Machine, Network, Resource, plain
 from electionlab.model.user_protocol import UserProtocol, by_field
 from electionlab.protocols.catalog import (
@@ -587,7 +588,8 @@ class Cluster(Interventions, _core.Cluster):
         """Performs an action now. It counts as an event and appears in the trace.
 
         An action without effect, such as the crash of a node that is down, issues a
-        ``UsageWarning``. Scheduled actions do not warn; `fault_report` counts them.
+        ``UsageWarning``. So does a command that its node refuses at once. Scheduled actions do not
+        warn; `fault_report` counts those that had no effect.
 
         Args:
             action: An action such as ``el.actions.crash(3)``; see `electionlab.actions`.
@@ -597,17 +599,71 @@ class Cluster(Interventions, _core.Cluster):
                 exist. The cluster is left unchanged.
         """
         action = _checked_action(action)
-        before = self._actions_without_effect()
+        before, refusal = self._actions_without_effect(), why_refused(self, action)
         event = _core.Cluster.act(self, action)
         self._last_action = self.event_count
         if self._actions_without_effect() > before:
             why = why_no_effect(self, action, event)
             warn_direct_caller(f"{action['action']} had no effect: {why}")
+        if refusal is not None:
+            warn_direct_caller(f"{action['command']} had no effect: {refusal}")
         for surprise in surprises(self, action, now=True):
             warn_direct_caller(surprise)
         if self._observers:
             self._notify(event)
         return event
+
+    def propose(self, value: int | str, *, node: NodeLike = "leader") -> Event:
+        """Asks the leader to append a value to the replicated log. No time passes.
+
+        This works for RaftLog, MultiPaxos, Zab and Viewstamped, and for a protocol of your own with
+        a command "Propose" that has the field ``value``. The value commits while the cluster runs
+        on, and its `LogEntry` in `logs` is then ``committed``. If the node refuses the value, a
+        ``UsageWarning`` says why.
+
+        Args:
+            value: A whole number from -2**62 to 2**63 - 1, or one line of text of at most 1000
+                bytes.
+            node: The node to ask instead of the leader.
+
+        Returns:
+            The event in which the request reached the node, as for every action.
+
+        Raises:
+            ValueError: The protocol has no log, no node leads, or the value is of another kind.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.RaftLog(nodes=3), seed=1)
+            >>> _ = cluster.run_until_leader(), cluster.propose("x=1"), cluster.run_for(100)
+            >>> [(entry.value, entry.committed) for entry in cluster.logs[2]]
+            [(None, True), ('x=1', True)]
+        """
+        return self.act(request(self, "propose", node, "Propose", value=value))
+
+    def add_member(self, member: NodeLike) -> Event:
+        """Asks the leader of a `RaftLog` cluster to make a machine a voter. No time passes.
+
+        The machine must have been declared at the start, as node 4 is in ``RaftLog(nodes=4,
+        voters=[1, 2, 3])``. While the cluster runs on, it joins as a learner and is promoted once
+        it has caught up. If the leader refuses, for example during another change, a
+        ``UsageWarning`` says why. ``trace.answers()`` shows when the change is applied.
+
+        Returns:
+            The event in which the request reached the leader.
+
+        Raises:
+            ValueError: The protocol's members are fixed, no node leads, or the machine is unknown.
+        """
+        return self.act(request(self, "add_member", "leader", "AddVoter", member=member))
+
+    def remove_member(self, member: NodeLike) -> Event:
+        """Asks the leader of a `RaftLog` cluster to remove a voter or a learner; see `add_member`.
+
+        The machine keeps running and can be added again. A leader that removes itself steps down
+        when the change is committed.
+        """
+        return self.act(request(self, "remove_member", "leader", "RemoveMember", member=member))
 
     # --- history ----------------------------------------------------------------------------------
 

@@ -122,21 +122,21 @@ class LogEntry:
     Attributes:
         index: Its position, counting from 1.
         term: Its term, ballot, view or epoch.
+        value: The number or text that a client proposed. None if the entry is a no-op, a
+            configuration or a hole.
         label: Its content for display, such as ``7``, ``'x=1'`` (with the quotes) or ``no-op``.
         committed: Whether this node knows that it is committed.
         applied: Whether this node has applied it.
         snapshot: Whether this node has compacted it into a snapshot.
-        value: The number or text that a client proposed. None if the entry is a no-op, a
-            configuration or a hole.
     """
 
     index: int
     term: int
+    value: int | str | None
     label: str
     committed: bool
     applied: bool
     snapshot: bool
-    value: int | str | None = None
 
 
 @explained

@@ -126,7 +126,7 @@ class Note:
         step: The number of the event, as in ``Event.step``.
         node: The node that wrote the note, or None if there is none.
         id: A name such as "grants_vote". It is "free_text" if the note has only a sentence.
-        fields: Whole numbers and labels by name, such as ``{"candidate": 2, "term": 3}``.
+        fields: Values by name, such as ``{"candidate": 2, "term": 3}``.
         node_fields: The names of the fields that hold a node, such as ``("candidate",)``.
         text: The sentence, such as "grants its vote in term 3 to node 2".
     """
@@ -484,12 +484,14 @@ class Trace:
         If a node misses a request because it is down or paused, that request is not listed.
 
         Returns:
-            One row per request, in order. ``asked_ms`` is when the ``node`` handled it, and
+            One row per request, in order. ``id`` is the number of the event in which the ``node``
+            handled the request, and ``asked_ms`` is that event's time. It is the event that
+            `Cluster.propose` returned, unless the request was queued at a busy node.
             ``answered_ms`` is NaN if the node never answered. ``request`` is "value", "change" or
-            "read". ``entry`` is the index of the request's entry, or of the last entry that a read
-            saw. ``outcome`` is "applied", "not leader", "refused" (the trace says why), "pending",
-            or "unknown" if the leader stepped down or crashed, so that the entry may or may not
-            commit.
+            "read", and ``value`` is the proposed number or text, or else None. ``entry`` is the
+            index of the request's entry, or of the last entry that a read saw. ``outcome`` is
+            "applied", "not leader", "refused" (``notes(id)`` says why), "pending", or "unknown" if
+            the leader stepped down or crashed, so that the entry may or may not commit.
 
         Raises:
             ValueError: The trace is from another protocol.
@@ -497,10 +499,10 @@ class Trace:
         Example:
             >>> import electionlab as el
             >>> cluster = el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)
-            >>> _ = cluster.run(until=10), cluster.command(1, "Propose", value=7)
-            >>> _ = cluster.command(2, "Propose", value=8), cluster.run(until=100)
+            >>> _ = cluster.run(until=10), cluster.propose("x=1"), cluster.run(until=100)
+            >>> _ = cluster.propose(8)
             >>> cluster.trace.answers()[["value", "outcome"]].values.tolist()
-            [[7, 'applied'], [8, 'not leader']]
+            [['x=1', 'applied'], [8, 'pending']]
         """
         return client_history.answers(self)
 

@@ -29,6 +29,11 @@ def test_run_hides_append_entries_that_change_nothing_unless_all_is_given() -> N
     assert call(f"{line} --all").stdout.count("receives AppendEntries") > 50
 
 
+def test_run_proposes_text() -> None:
+    line = "run raft_log -n 3 --initial-leader 1 --command '1@1s Propose value=\"x = [1\"'"
+    assert "node 3: no-op 'x = [1'" in call(line).stdout
+
+
 @pytest.mark.parametrize("node", [2, 3])
 def test_a_run_gives_one_node_its_own_options(node: int) -> None:
     output = call(f"run raft -n 3 -o {node}.election_timeout_ms=60:70").stdout

@@ -83,3 +83,11 @@ def test_configurations_snapshots_and_learners_are_marked(resource: Any) -> None
 def test_a_protocol_without_a_log_is_refused() -> None:
     with pytest.raises(ValueError, match="protocol='raft': must have a log"):
         started(el.Raft(3)).plot_logs()
+
+
+def test_a_cell_shows_a_text_value_even_if_it_looks_like_a_configuration() -> None:
+    cluster = started(el.RaftLog(3))
+    cluster.propose("{balance=$100}")
+    ax = cluster.plot_logs(ax=axes())
+    assert "'{balance=$100}'" in [text.get_text() for text in ax.texts]
+    assert isinstance(cells(ax)["log-1-2"].get_boxstyle(), BoxStyle.Square)

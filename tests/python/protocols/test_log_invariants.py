@@ -31,7 +31,7 @@ def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:
     return made.with_workload(el.Resource(fencing="none", jobs=1)) if work else made
 
 
-def proposal(name: str, node: Any, value: int) -> el.actions.Action:
+def proposal(node: Any, value: int) -> el.actions.Action:
     return el.actions.command(node, "Propose", value=value)
 
 
@@ -48,7 +48,7 @@ def after_a_commit(name: str, work: bool = False) -> el.Cluster:
     cluster = el.Cluster(protocol(name, 3, work), seed=1, initial_leader=1)
     cluster.run_for(1)
     cluster.isolate(3)
-    cluster.act(proposal(name, 1, 71))
+    cluster.act(proposal(1, 71))
     cluster.run_for(120)
     assert [committed(cluster, node) for node in (1, 2, 3)] == [[71], [71], []]
     assert not cluster.violations
@@ -76,7 +76,7 @@ def test_a_lost_commit_is_noticed_although_no_node_remembers_it(name: str, work:
     cluster.heal()
     assert cluster.run_until_leader(agreed=True)
     assert "leader_completeness" in broken(cluster)
-    cluster.act(proposal(name, "leader", 99))
+    cluster.act(proposal("leader", 99))
     cluster.run_for(100)
     assert broken(cluster) == set(INVARIANTS[2:])
 
@@ -88,9 +88,9 @@ def test_a_leader_that_reuses_an_index_breaks_log_matching(name: str, work: bool
     cluster.run_for(1)
     field = {"multi_paxos": "acceptors", "zab": "history"}.get(name, "log")
     before = cluster.node(1)[field]
-    cluster.act(proposal(name, 1, 71))
+    cluster.act(proposal(1, 71))
     cluster.set_state(1, **{field: before})
-    cluster.act(proposal(name, 1, 99))
+    cluster.act(proposal(1, 99))
     assert "log_matching" not in broken(cluster)
     cluster.deliver(min(each.message for each in cluster.pending if "71" in str(each.fields)))
     assert "log_matching" in broken(cluster)
@@ -117,7 +117,7 @@ def test_the_checker_and_the_simulator_check_the_same_invariants(name: str, work
         subject,
         ["no_committed_entry_lost"],
         initial_leader=1,
-        commands=[proposal(name, 1, 71)],
+        commands=[proposal(1, 71)],
         faults=el.checker.Budget(crashes=2, lost_disks=2),
         bounds=el.checker.Bounds(depth=10, copies=1),
         threads=1,
@@ -132,7 +132,7 @@ def test_a_deposed_leader_that_lacks_later_commits_violates_no_invariant(name: s
     cluster.pause(1)
     cluster.heal()
     assert cluster.run_until_leader(agreed=True)
-    cluster.act(proposal(name, "leader", 72))
+    cluster.act(proposal("leader", 72))
     cluster.run_for(200)
     cluster.resume(1)
     assert (cluster.node(1).role, committed(cluster, 1)) == ("leader", [71])
@@ -145,7 +145,7 @@ def test_a_commit_that_waits_for_the_disk_may_be_lost(name: str) -> None:
     cluster = el.Cluster(protocol(name, 1), seed=1, initial_leader=1)
     cluster.run_for(1)
     cluster.set_disk(1, 50)
-    cluster.act(proposal(name, 1, 71))
+    cluster.act(proposal(1, 71))
     cluster.crash(1)
     assert "71" not in [entry.label for entry in cluster.logs[1]]
     assert not cluster.violations
@@ -200,7 +200,7 @@ def test_logs_converge_after_faults_under_load(name: str, seed: int) -> None:
             if name != "viewstamped":
                 faults.append(el.actions.crash(node, restart_after_ms=draw.uniform(1, 300)))
             cluster.act(el.actions.at(cluster.now, draw.choice(faults)))
-        cluster.act(el.actions.at(cluster.now, proposal(name, node, value)))
+        cluster.act(el.actions.at(cluster.now, proposal(node, value)))
         cluster.run_for(draw.uniform(0, 60))
     cluster.heal()
     cluster.run_for(5000)

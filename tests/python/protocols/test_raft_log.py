@@ -49,6 +49,88 @@ def test_trace_answers_is_refused_for_a_protocol_other_than_raft_log() -> None:
         el.Cluster(el.Raft(3), seed=1).trace.answers()
 
 
+def test_each_read_gets_its_own_answer() -> None:
+    network = el.Network(one_way_delay_ms=10)
+    cluster = el.Cluster(el.RaftLog(3, reads="lease"), seed=1, initial_leader=1, network=network)
+    ids = []
+    for at_ms in (1, 15, 25):  # The third read finds a lease, while the second one still waits.
+        cluster.run(until=at_ms)
+        ids.append(cluster.command(1, "Read").step)
+    cluster.run(until=100)
+    answers = cluster.trace.answers()
+    assert answers.id.tolist() == ids
+    assert answers.answered_ms.tolist() == [21, 41, 25]
+    assert answers.entry.tolist() == [1, 1, 1]
+
+
+def test_equal_values_get_their_own_answers() -> None:
+    cluster = el.Cluster(
+        el.RaftLog(3), seed=1, initial_leader=1, network=el.Network(one_way_delay_ms=10)
+    )
+    for at_ms in (1, 2):
+        cluster.run(until=at_ms)
+        cluster.propose("x=1")
+    cluster.run(until=100)
+    assert cluster.trace.answers()[["answered_ms", "entry"]].values.tolist() == [[21, 2], [22, 3]]
+
+
+def test_a_resignation_rarely_costs_an_election_timeout() -> None:
+    def gap_ms(seed: int) -> float:
+        cluster = el.Cluster(el.RaftLog(3, pre_vote=True), seed=seed, initial_leader=1)
+        cluster.run(until=200)  # A heartbeat has just been sent.
+        cluster.command(1, "Resign")
+        cluster.crash(1)
+        return cluster.run_until_leader().at_ms - 200
+
+    assert sum(gap_ms(seed) > 100 for seed in range(200)) <= 10
+
+
+@pytest.mark.parametrize("late", ["AppendEntries", "Heartbeat", "InstallSnapshot", "Resignation"])
+def test_a_late_message_does_not_undo_a_resignation(late: str) -> None:
+    cluster = warm(3, pre_vote=True)
+    cluster.command(1, "Resign")
+    cluster.deliver("Resignation", 1, 3)
+    cluster.tick(3, 1)
+    before = cluster.node(3)
+    cluster.send(late, 1, 3, term=1)
+    cluster.deliver(late, 1, 3)
+    after = cluster.node(3)
+    assert (after.memory, after.timers_due_ms) == (before.memory, before.timers_due_ms)
+    assert cluster.run_until_leader(100, agreed=True)
+    assert cluster.node(3)["resigned_term"] == 0
+
+
+@pytest.mark.parametrize("handover_first", [True, False])
+@pytest.mark.parametrize(
+    ("change", "fields"),
+    [
+        ("RemoveMember", {"member": 3}),
+        ("AddLearner", {"member": 3}),
+        ("ChangeVoters", {"voters": [1, 2]}),
+    ],
+)
+def test_removing_the_target_cancels_a_handover(
+    handover_first: bool, change: str, fields: dict[str, Any]
+) -> None:
+    cluster = warm(3)
+    cluster.isolate(3)
+    commands = [("TransferLeadership", {"to": 3}), (change, fields)]
+    for name, given in commands if handover_first else reversed(commands):
+        cluster.command(1, name, **given)
+    cluster.run_for(50)  # The handover would time out only after 150 ms.
+    cluster.propose(7)
+    cluster.run_for(50)
+    assert (cluster.leader, outcomes(cluster)) == (1, ["applied", "applied"])
+
+
+def test_other_changes_are_refused_during_a_handover() -> None:
+    cluster = warm(3)
+    cluster.command(1, "TransferLeadership", to=3)
+    with pytest.warns(el.types.UsageWarning, match="handing over"):
+        cluster.remove_member(2)
+    assert cluster.node(1)["extensions"]["transfer_to"] == 3
+
+
 def test_a_new_change_replaces_one_that_waits_for_a_dead_learner() -> None:
     cluster = warm(3, voters=[1])
     cluster.crash(2)

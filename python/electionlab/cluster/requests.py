@@ -1,0 +1,74 @@
+"""Builds the requests of clients, and explains why a node refuses one."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from electionlab import actions
+from electionlab._util.labels import label_of
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
+
+if TYPE_CHECKING:
+    from electionlab.cluster.cluster import Cluster
+
+#: The ids of the notes in which a node turns down a command, besides those with "refuses_".
+_REFUSALS = {
+    "already_handing_over", "has_no_handover", "has_no_lease", "has_no_lock", "has_no_znode",
+    "not_a_contender", "not_in_election", "skips_snapshot",
+}  # fmt: skip
+#: What each command makes of its member.
+_MEMBERSHIP = {"AddVoter": "a voter", "AddLearner": "a learner", "RemoveMember": "not a member"}
+
+
+def _commands(about: Mapping[str, Any]) -> list[str]:
+    return [command["name"] for command in about["commands"]]
+
+
+def request(
+    cluster: Cluster, method: str, node: actions.NodeLike, name: str, **fields: Any
+) -> actions.Action:
+    """Returns the command that a method of `Cluster` sends.
+
+    Raises:
+        ValueError: The protocol lacks the command, or the command is for the leader and there is
+            none.
+    """
+    protocol = cluster.protocol
+    built_in = isinstance(protocol, Protocol)
+    if name not in (_commands(protocol.about) if built_in else protocol.commands):
+        able = [cls.__name__ for cls in PROTOCOLS.values() if name in _commands(cls.about)]
+        raise ValueError(
+            f"{method}: {type(protocol).__name__} has no command {name!r}; use {', '.join(able)} "
+            "or a protocol of your own that declares it"
+        )
+    if label_of(node) == "leader" and cluster.leader is None:
+        raise ValueError(f"{method}: no node leads now; call run_until_leader() first")
+    if label_of(fields.get("member")) == "leader":
+        fields["member"] = cluster.node("leader").node
+    return actions.command(node, name, **fields)
+
+
+def why_refused(cluster: Cluster, action: dict[str, Any]) -> str | None:
+    """Says why a command would achieve nothing if it were sent now. Otherwise returns None.
+
+    The command is tried on a copy of the cluster, because only a trace holds a node's reasons and
+    the cluster may not be recording one. The notes of a Python protocol have no ids, so its
+    commands are not tried.
+    """
+    if action.get("action") != "command" or not isinstance(cluster.protocol, Protocol):
+        return None
+    trace = cluster._peek_trace(action)
+    rows = map(trace.entry, range(len(trace)))
+    notes = {row["note"]: row for row in rows if row["kind"] == "note"}
+    for name, row in notes.items():
+        if name.startswith("refuses_") or name in _REFUSALS:
+            return f"node {row['node']} {row['text']}"
+    wanted = _MEMBERSHIP.get(action["command"])
+    if wanted and "accepts_change" in notes and "answers_change_replaced" not in notes:
+        member = label_of(action["fields"]["member"])
+        members = cluster.node(notes["accepts_change"]["node"])["configurations"][-1]["members"]
+        groups = {"a voter": members["voters"], "a learner": members["learners"]}
+        if wanted == next((kind for kind in groups if member in groups[kind]), "not a member"):
+            return f"node {member} is already {wanted}"
+    return None
