@@ -375,6 +375,7 @@ def test_a_cancelled_kubernetes_elector_explains_the_change_and_its_own_return()
         (2, "RemoveMember", {"member": 1}),
     ],
 )
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_other_commands_and_refused_requests_explain_nothing(
     node: int, command: str, fields: dict[str, Any]
 ) -> None:

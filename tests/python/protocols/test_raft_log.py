@@ -154,6 +154,7 @@ def test_a_spare_node_replaces_one_that_lost_its_disk() -> None:
 
 
 @pytest.mark.parametrize("reads", ["confirmed", "lease", "unchecked"])
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_a_read_sees_every_value_that_was_applied_before_it(reads: str) -> None:
     cluster = warm(3, reads=reads)
     cluster.run_for(100)

@@ -16,6 +16,7 @@ import electionlab as el
 
 
 @pytest.mark.parametrize("targets", [(2,), (2, 3)])
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_check_quorum_deposes_an_isolated_leader_despite_commands(
     targets: tuple[int, ...],
 ) -> None:
@@ -28,6 +29,7 @@ def test_check_quorum_deposes_an_isolated_leader_despite_commands(
     assert cluster.node(1).role != "leader"
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_transfers_to_a_dead_node_do_not_silence_a_leader() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
     cluster.crash(3)
