@@ -55,9 +55,9 @@ class Group(el.Cluster):
         self.fire("leader", "heartbeat")
         self.exchange()
 
-    def propose(self, *values: int) -> None:
+    def propose_all(self, *values: int) -> None:
         for value in values:
-            self.command("leader", "Propose", value=value)
+            self.propose(value)
 
     def forget_leader(self, node: int) -> None:
         """Differs (12): there is no such command, so the test sets the state by hand."""
@@ -67,7 +67,7 @@ class Group(el.Cluster):
     def each(self, field: str) -> list[Any]:
         return [node[field] for node in self.nodes.values()]
 
-    def labels(self, node: int) -> list[str]:
+    def log_labels(self, node: int) -> list[str]:
         return [entry.label for entry in self.logs[node]]
 
     def matches(self) -> list[int]:
@@ -111,7 +111,7 @@ def test_every_script_listed_in_the_docs_has_a_test() -> None:
 def test_single_node__a_single_node_elects_itself_and_commits_its_no_op() -> None:
     g = started(el.RaftLog(1))
     g.campaign(1)
-    assert (g.leader, g.labels(1), g.each("commit_index")) == (1, ["no-op"], [0])
+    assert (g.leader, g.log_labels(1), g.each("commit_index")) == (1, ["no-op"], [0])
     g.exchange()
     assert g.each("commit_index") == [1]
 
@@ -134,9 +134,9 @@ def test_campaign_learner_must_vote__a_learner_votes_before_it_learns_of_its_pro
     g.crash(1)
     g.campaign(2)
     g.exchange(3)
-    assert (g.labels(3), g.node(3)["voted_for"]) == (["no-op"], 2)
+    assert (g.log_labels(3), g.node(3)["voted_for"]) == (["no-op"], 2)
     g.exchange()
-    assert (g.leader, g.labels(3)) == (2, ["no-op", "{1,2,3}", "no-op"])
+    assert (g.leader, g.log_labels(3)) == (2, ["no-op", "{1,2,3}", "no-op"])
 
 
 def test_checkquorum__a_leader_steps_down_when_no_quorum_answers() -> None:
@@ -159,7 +159,7 @@ def test_checkquorum__a_leader_steps_down_when_no_quorum_answers() -> None:
 
 def test_prevote__a_node_with_a_stale_log_is_refused_and_no_term_changes() -> None:
     g = with_leader(pre_vote=True, election_timeout_ms=(150, 10**6))
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(2)
     g.tick(2, 150)  # so that the log is its only reason to refuse
     g.campaign(3)
@@ -206,7 +206,7 @@ def test_forget_leader_prevote_checkquorum__forgetting_the_leader_allows_a_pre_v
     assert g.each("leader") == [1, 1, 1]
     g.forget_leader(2)
     g.elect(3)
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(2)
     g.forget_leader(2)
     g.campaign(1)
@@ -222,7 +222,7 @@ def test_forget_leader_read_only_lease_based__lease_reads_forbid_forgetting_the_
         g.command(2, "ForgetLeader")
     g.campaign(3)
     g.exchange()
-    assert g.each("leader") == [1, 1, 0]
+    assert g.each("leader") == [1, 1, None]
 
 
 # --- replication ----------------------------------------------------------------------------------
@@ -234,7 +234,7 @@ def test_probe_and_replicate__a_new_leader_repairs_six_divergent_logs() -> None:
     g = started(el.RaftLog(7, logs=terms, terms=[7] * 7))
     g.campaign(1)
     g.exchange(*range(2, 8))
-    assert g.each("voted_for") == [1, 1, 1, 0, 0, 1, 1]
+    assert g.each("voted_for") == [1, 1, 1, None, None, 1, 1]
     g.exchange(1)
     probes: dict[int, list[int]] = {}
     for node in range(2, 8):
@@ -250,7 +250,7 @@ def test_probe_and_replicate__a_new_leader_repairs_six_divergent_logs() -> None:
 
 def test_lagging_commit__a_heartbeat_updates_a_followers_commit_index() -> None:
     g = with_leader()
-    g.propose(7, 8)
+    g.propose_all(7, 8)
     g.exchange(3)
     g.lose(1)
     g.exchange(1, 2)
@@ -266,7 +266,7 @@ def test_heartbeat_resp_recovers_from_probing__replication_resumes_after_a_heart
     g.heartbeat()
     g.heal()
     g.heartbeat()
-    g.propose(7, 8)
+    g.propose_all(7, 8)
     assert len(g.in_flight(2)) == len(g.in_flight(3)) == 2  # it is not held back
     g.exchange()
     assert g.matches() == [3, 3, 3]
@@ -274,11 +274,11 @@ def test_heartbeat_resp_recovers_from_probing__replication_resumes_after_a_heart
 
 def test_replicate_pause__a_heartbeat_resumes_replication_after_lost_appends() -> None:
     g = with_leader(max_entries=3)
-    g.propose(1, 2, 3)
+    g.propose_all(1, 2, 3)
     assert [len(p.fields["entries"]) for p in g.in_flight(3)] == [1, 2, 3]  # Differs (3)
     g.exchange(1, 2)
     g.lose(3)
-    g.propose(4, 5, 6)
+    g.propose_all(4, 5, 6)
     g.exchange(1, 2)
     assert (g.matches(), g.in_flight(3)) == ([7, 7, 1], [])
     g.heartbeat()
@@ -290,7 +290,7 @@ def test_async_storage_writes__each_entry_commits_only_after_its_disk_writes() -
     for node in (1, 2, 3):
         g.set_disk(node, 10)
     for value in range(4):
-        g.propose(value)
+        g.propose_all(value)
         g.run_for(9)
     g.run_for(40)
     # Differs (4): the first entry takes two writes in a row. Each further one takes one more.
@@ -302,7 +302,7 @@ def test_async_storage_writes_append_aba_race__overwritten_entries_are_not_ackno
     g = started(el.RaftLog(7))
     g.elect(2)
     g.set_disk(1, 10)
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(1)
     g.lose(3, 4, 5, 6, 7)
     for term, node in ((2, 3), (3, 4)):
@@ -327,12 +327,12 @@ def test_async_storage_writes_append_aba_race__overwritten_entries_are_not_ackno
 
 def test_slow_follower_after_compaction__the_follower_catches_up_from_a_snapshot() -> None:
     g = with_leader(max_entries=2)
-    g.propose(1, 2, 3)
+    g.propose_all(1, 2, 3)
     g.exchange()
-    g.propose(4, 5, 6)
+    g.propose_all(4, 5, 6)
     g.exchange(1, 2)
     g.command(1, "TakeSnapshot")
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(1, 2)
     assert (g.matches(), len(g.in_flight(3))) == ([8, 8, 4], 2)
     g.lose(3)
@@ -361,7 +361,7 @@ def test_snapshot_succeed_via_app_resp__an_installed_snapshot_advances_the_match
 
 def test_snapshot_succeed_via_app_resp_behind__the_follower_also_gets_later_entries() -> None:
     g = snapshot_in_flight()
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(1, 2)
     g.deliver("AppendEntries", 1, 3)  # overtakes the snapshot and is rejected
     g.exchange(1)
@@ -385,7 +385,7 @@ def test_confchange_v1_add_single__a_new_voter_first_catches_up_as_a_learner() -
     g = alone(2)
     g.command(1, "AddVoter", member=2)
     g.exchange()
-    assert g.labels(2) == ["no-op", "{1}+{2}", "{1,2}"]  # Differs (6)
+    assert g.log_labels(2) == ["no-op", "{1}+{2}", "{1,2}"]  # Differs (6)
     assert (g.outcomes(), g.node(2)["snapshot_index"]) == (["applied"], 1)
 
 
@@ -395,62 +395,64 @@ def test_confchange_v2_add_single_auto__the_change_commits_only_with_the_new_vot
     g.exchange(1)
     assert g.outcomes() == ["pending"]  # Differs (5): etcd's leader commits this alone
     g.exchange()
-    assert (g.labels(2), g.outcomes()) == (["no-op", "{1,2}"], ["applied"])
+    assert (g.log_labels(2), g.outcomes()) == (["no-op", "{1,2}"], ["applied"])
 
 
 def test_confchange_v2_add_double_implicit__the_joint_configuration_ends_automatically() -> None:
     g = alone(2)
     g.command(1, "ChangeVoters", voters=[1, 2])
     g.exchange()
-    assert g.labels(2) == ["no-op", "{1}+{2}", "{1}&{1,2}", "{1,2}"]
+    assert g.log_labels(2) == ["no-op", "{1}+{2}", "{1}&{1,2}", "{1,2}"]
 
 
 def test_confchange_v2_add_double_auto__two_voters_join_and_leave_by_joint_consensus() -> None:
     g = alone(3)
     g.command(1, "ChangeVoters", voters=[1, 2, 3])
     g.exchange(1, 2)
-    assert g.labels(1)[-1] == "{1}+{2,3}"  # Differs (6): etcd finishes without node 3
+    assert g.log_labels(1)[-1] == "{1}+{2,3}"  # Differs (6): etcd finishes without node 3
     g.exchange()
-    assert g.labels(3)[2:] == ["{1}&{1,2,3}", "{1,2,3}"]
+    assert g.log_labels(3)[2:] == ["{1}&{1,2,3}", "{1,2,3}"]
     g.command(1, "ChangeVoters", voters=[1])
     g.exchange(1)
     assert g.node(1)["commit_index"] == 4
     g.exchange(2, 3)
-    g.propose(7, 8)
+    g.propose_all(7, 8)
     g.exchange()
-    assert g.labels(1)[4:] == ["{1,2,3}&{1}", "7", "8", "{1}"]
+    assert g.log_labels(1)[4:] == ["{1,2,3}&{1}", "7", "8", "{1}"]
     assert g.each("commit_index") == [8, 8, 8]
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_confchange_v2_add_single_explicit__a_change_is_refused_in_a_joint_configuration() -> None:
     g = alone(5)
     g.command(1, "ChangeVoters", voters=[1, 2])
-    g.exchange(until=lambda: "&" in g.labels(1)[-1])
+    g.exchange(until=lambda: "&" in g.log_labels(1)[-1])
     g.command(1, "ChangeVoters", voters=[1, 2, 3, 4, 5])
     g.exchange()
     g.command(1, "ChangeVoters", voters=[1, 2])
     assert g.outcomes() == ["applied", "refused", "applied"]
-    assert g.labels(1)[2:] == ["{1}&{1,2}", "{1,2}"]  # Differs (7, 8)
+    assert g.log_labels(1)[2:] == ["{1}&{1,2}", "{1,2}"]  # Differs (7, 8)
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_confchange_disable_validation__a_second_pending_change_is_still_refused() -> None:
     g = alone(3)
-    g.propose(7)
+    g.propose_all(7)
     g.command(1, "AddLearner", member=2)
     g.command(1, "AddLearner", member=3)
     g.exchange(1)
     g.command(1, "AddLearner", member=3)
     g.exchange(1)
     assert g.outcomes() == ["applied", "applied", "refused", "applied"]  # Differs (8)
-    assert g.labels(1)[-1] == "{1}+{2,3}"
+    assert g.log_labels(1)[-1] == "{1}+{2,3}"
 
 
 def leader_removed(**options: Any) -> Group:
     g = with_leader(**options)
     g.command(1, "RemoveMember", member=1)
-    g.propose(7)
+    g.propose_all(7)
     g.exchange(2)
-    g.propose(8)
+    g.propose_all(8)
     g.exchange(1, 2)
     assert g.outcomes() == ["pending"] * 3  # Differs (5): etcd has committed the first two
     g.exchange()
@@ -461,11 +463,12 @@ def test_confchange_v1_remove_leader__a_removed_leader_that_stays_keeps_committi
     g = leader_removed(mutations={"removed_leader_stays"})  # Differs (9)
     g.heartbeat()
     assert (g.each("leader"), g.each("commit_index")) == ([1, 1, 1], [4, 4, 4])
-    g.propose(9)
+    g.propose_all(9)
     g.exchange()
     assert g.outcomes() == ["applied"] * 4  # Differs (9): etcd drops the last one
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_confchange_v1_remove_leader_stepdown__a_removed_leader_cannot_run_again() -> None:
     g = leader_removed()
     g.command(1, "Propose", value=9)
@@ -478,7 +481,7 @@ def test_confchange_v1_remove_leader_stepdown__a_removed_leader_cannot_run_again
 def test_confchange_v2_replace_leader__leadership_moves_to_the_new_voter() -> None:
     g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])
-    g.exchange(until=lambda: "&" in g.labels(1)[-1])
+    g.exchange(until=lambda: "&" in g.log_labels(1)[-1])
     g.command(1, "TransferLeadership", to=4)
     g.exchange(1, 4)  # Differs (7): the configuration stays joint only while it is uncommitted
     g.exchange()
@@ -487,6 +490,7 @@ def test_confchange_v2_replace_leader__leadership_moves_to_the_new_voter() -> No
     assert last == [(1, "{1,2,3}&{2,3,4}"), (2, "no-op"), (2, "{2,3,4}")]
 
 
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_confchange_v2_replace_leader_stepdown__another_voter_is_elected() -> None:
     g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])

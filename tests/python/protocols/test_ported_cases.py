@@ -72,5 +72,5 @@ def test_a_transfer_to_a_node_that_is_cut_off_can_be_cancelled() -> None:
     assert cluster.node(1)["extensions"]["transfer_to"] == 3
     cluster.command("leader", "CancelTransfer")
     cluster.settle()
-    assert cluster.node(1)["extensions"]["transfer_to"] == 0
+    assert cluster.node(1)["extensions"]["transfer_to"] is None
     assert cluster.leader == 1
