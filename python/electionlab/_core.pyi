@@ -7,12 +7,12 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'session_actions', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'session_actions', 'topology', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     The result of a finished check; see electionlab.check.
     """
-    def __init__(self, protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], request: dict[str, typing.Any], always: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], sometimes: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], progress: collections.abc.Callable[..., typing.Any] | None, eventually: tuple[str, collections.abc.Callable[..., typing.Any]] | None = None, between: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]] = []) -> None:
+    def __init__(self, protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, labels: typing.Any, options: dict[str, typing.Any], request: dict[str, typing.Any], node_type: typing.Any, always: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], sometimes: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], progress: collections.abc.Callable[..., typing.Any] | None, eventually: tuple[str, collections.abc.Callable[..., typing.Any]] | None = None, between: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]] = []) -> None:
         """
         Runs the check.
 
@@ -89,6 +89,11 @@ class Event:
     def __repr__(self) -> str:
         ...
     @property
+    def _epoch_word(self) -> str:
+        """
+        The protocol's word for an epoch.
+        """
+    @property
     def action(self) -> str:
         """
         The action that was applied, such as 'crash'; empty otherwise.
@@ -101,7 +106,7 @@ class Event:
     @property
     def epoch(self) -> int:
         """
-        The node's term (or other epoch) after the step.
+        The node's epoch after the step. The protocol's own word works too, such as `term`.
         """
     @property
     def kind(self) -> str:
@@ -109,9 +114,9 @@ class Event:
         'start', 'deliver', 'drop', 'timer', 'wait', 'lapse' or 'action'.
         """
     @property
-    def leader(self) -> int:
+    def leader(self) -> int | str | None:
         """
-        The leader that the node follows after the step, or 0 if it has none.
+        The leader that the node follows after the step, or None if it has none.
         """
     @property
     def message(self) -> int:
@@ -124,14 +129,14 @@ class Event:
         The kind of message, such as 'VoteRequest'; empty if there is no message.
         """
     @property
-    def node(self) -> int:
+    def node(self) -> int | str | None:
         """
-        The node where it happened (for a message, the receiver), or 0 for the whole cluster.
+        The node where it happened (for a message, the receiver), or None for the whole cluster.
         """
     @property
-    def peer(self) -> int:
+    def peer(self) -> int | str | None:
         """
-        The sender of a message, or the peer that a timer is for; 0 otherwise.
+        The sender of a message, or the peer that a timer is for; None otherwise.
         """
     @property
     def reason(self) -> str:
@@ -196,14 +201,14 @@ class PendingEvent:
         The kind of message, such as 'VoteRequest'; empty for other events.
         """
     @property
-    def node(self) -> int:
+    def node(self) -> int | str | None:
         """
         The receiver of the message, or the timer's node.
         """
     @property
-    def peer(self) -> int:
+    def peer(self) -> int | str | None:
         """
-        The sender, or the peer that the timer is for; 0 otherwise.
+        The sender, or the peer that the timer is for; None otherwise.
         """
     @property
     def sent_ms(self) -> typing.Any:
@@ -238,6 +243,90 @@ class Cluster:
         Raises:
             ValueError: An argument is unknown or out of range; the message names it.
         """
+    def _actions_without_effect(self) -> int:
+        """
+        How many actions have had no effect so far.
+        """
+    def _elected_in(self, node: typing.Any) -> int:
+        """
+        The number of the event in which a node was last elected, or 0.
+        """
+    def _explain(self) -> tuple[str, str]:
+        """
+        The state of the leadership, and the reason for it. See electionlab.Cluster.explain.
+        """
+    def _failovers(self) -> typing.Any:
+        """
+        Every loss of an acting leader and its recovery, as dictionaries.
+        """
+    def _faults(self) -> typing.Any:
+        """
+        How often each fault was requested and took effect.
+        """
+    def _forked(self) -> typing.Any:
+        """
+        An independent copy of the same class. Python attributes are not copied.
+        """
+    def _forms_quorum(self, nodes: list[typing.Any]) -> bool:
+        """
+        Like electionlab.Cluster.has_quorum, but a protocol without quorums counts a majority of its members, as the measures do.
+        """
+    def _journal(self) -> list[typing.Any]:
+        """
+        The actions applied to the cluster, in order.
+        """
+    def _measures(self) -> typing.Any:
+        """
+        The measures of the run so far, as a dictionary.
+        """
+    def _new_leader_id(self, wanted: tuple[typing.SupportsInt | typing.SupportsIndex, bool, typing.SupportsInt | typing.SupportsIndex]) -> int:
+        """
+        The leader that electionlab.Cluster.run_until_new_leader waits for, or 0.
+        """
+    def _node_fields(self, node: typing.Any) -> typing.Any:
+        """
+        A node's state as a dictionary of its fields.
+        """
+    def _peek_trace(self, action: dict[str, typing.Any] | None = None) -> Trace:
+        """
+        The trace that the next event or the action would produce. The cluster is unchanged.
+        """
+    def _pending_events(self) -> typing.Any:
+        """
+        All pending events, in the order in which they are due.
+        """
+    def _python_state(self, node: typing.Any) -> dict[str, typing.Any]:
+        """
+        Copies of the disk, durable disk and memory of a node whose protocol is written in Python.
+        """
+    def _replay(self, journal: list[typing.Any], last: typing.SupportsInt | typing.SupportsIndex, end_ns: typing.SupportsInt | typing.SupportsIndex, between: typing.Any = None) -> None:
+        """
+        Replays a journal on a fresh cluster. Periodically calls `between`, which may inspect the cluster or raise an exception to stop the replay.
+        """
+    def _run_engine(self, until_ms: typing.SupportsFloat | typing.SupportsIndex | None, max_steps: typing.SupportsInt | typing.SupportsIndex, stop: str, watch: collections.abc.Callable[..., typing.Any] | None, in_python: bool, condition: dict[str, typing.Any] | None = None, new_leader: tuple[typing.SupportsInt | typing.SupportsIndex, bool, typing.SupportsInt | typing.SupportsIndex] | None = None) -> bool:
+        """
+        See electionlab.Cluster.run.
+        """
+    def _services(self) -> list[str]:
+        """
+        The names of the services, in the order of their ids.
+        """
+    def _settle_step(self) -> Event | None:
+        """
+        Runs one event of electionlab.Cluster.settle. Returns None if there are no more.
+        """
+    def _start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
+        """
+        Resets the cluster to run another trial of the same seed. Requires record=False.
+        """
+    def _trace_copy(self) -> Trace:
+        """
+        A copy of the trace so far.
+        """
+    def _traffic(self) -> typing.Any:
+        """
+        Messages sent, delivered and dropped, by kind and by node.
+        """
     def act(self, action: dict[str, typing.Any]) -> Event:
         """
         Applies an action to the cluster now, such as a fault, a message, a timer or a schedule.
@@ -259,61 +348,21 @@ class Cluster:
         """
         The settings for network, nodes, seed and schedule, with defaults filled in.
         """
-    def failovers(self) -> typing.Any:
-        """
-        Every loss of an acting leader and its recovery, as dictionaries.
-        """
-    def faults(self) -> typing.Any:
-        """
-        How often each fault was requested and took effect.
-        """
     def fingerprint(self) -> int:
         """
         A 64-bit hash of all state that determines the rest of the run.
-        """
-    def forked(self) -> typing.Any:
-        """
-        An independent copy of the same class. Python attributes are not copied.
         """
     def is_cut(self, sender: typing.Any, receiver: typing.Any) -> bool:
         """
         Whether messages in this direction are lost.
         """
-    def journal(self) -> list[typing.Any]:
+    def is_voter(self, node: typing.Any) -> bool:
         """
-        The actions applied to the cluster, in order.
-        """
-    def measures(self) -> typing.Any:
-        """
-        The measures of the run so far, as a dictionary.
-        """
-    def node_fields(self, node: typing.Any) -> typing.Any:
-        """
-        A node's state as a dictionary of its fields.
+        False for a service, a non-voter, a learner and a node that is not in the current membership. True for all other members.
         """
     def options(self) -> typing.Any:
         """
         The protocol's options, with defaults filled in.
-        """
-    def peek_trace(self, action: dict[str, typing.Any] | None = None) -> Trace:
-        """
-        The trace that the next event or the action would produce. The cluster is unchanged.
-        """
-    def pending_events(self) -> typing.Any:
-        """
-        All pending events, in the order in which they are due.
-        """
-    def python_state(self, node: typing.Any) -> dict[str, typing.Any]:
-        """
-        Copies of the disk, durable disk and memory of a node whose protocol is written in Python.
-        """
-    def replay(self, journal: list[typing.Any], last: typing.SupportsInt | typing.SupportsIndex, end_ns: typing.SupportsInt | typing.SupportsIndex, between: typing.Any = None) -> None:
-        """
-        Replays a journal on a fresh cluster. Periodically calls `between`, which may inspect the cluster or raise an exception to stop the replay.
-        """
-    def run_engine(self, until_ms: typing.SupportsFloat | typing.SupportsIndex | None, max_steps: typing.SupportsInt | typing.SupportsIndex, stop: str, watch: collections.abc.Callable[..., typing.Any] | None, in_python: bool, condition: dict[str, typing.Any] | None = None) -> bool:
-        """
-        See electionlab.Cluster.run.
         """
     def seek(self, event: typing.SupportsInt | typing.SupportsIndex) -> None:
         """
@@ -325,14 +374,6 @@ class Cluster:
         Raises:
             ValueError: The run has no such event, or is not recorded.
         """
-    def settle_step(self) -> Event | None:
-        """
-        Runs one event of electionlab.Cluster.settle. Returns None if there are no more.
-        """
-    def start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
-        """
-        Resets the cluster to run another trial of the same seed. Requires record=False.
-        """
     def step(self) -> Event | None:
         """
         Runs the next event.
@@ -340,21 +381,23 @@ class Cluster:
         Returns:
             The event, or None if no events are left.
         """
-    def trace_copy(self) -> Trace:
-        """
-        A copy of the trace so far.
-        """
-    def traffic(self) -> typing.Any:
-        """
-        Messages sent, delivered and dropped, by kind and by node.
-        """
-    def view(self, node: typing.Any) -> tuple[str, int, int]:
+    def view(self, node: typing.Any) -> tuple[typing.Any, ...]:
         """
         A node's role, the leader it follows, and its epoch.
         """
     def violations(self) -> typing.Any:
         """
         Every violation of an invariant, as dictionaries.
+        """
+    @property
+    def _leader_id(self) -> int:
+        """
+        The acting leader with the highest epoch, or 0 if there is none.
+        """
+    @property
+    def _now_ns(self) -> int:
+        """
+        The simulated time in whole nanoseconds since the start.
         """
     @property
     def acting_leaders(self) -> int:
@@ -382,9 +425,9 @@ class Cluster:
         The last event of the recorded run. It is greater than `event_count` after going back.
         """
     @property
-    def leader_id(self) -> int:
+    def leader(self) -> int | str | None:
         """
-        The acting leader with the highest epoch, or 0 if there is none.
+        The node that acts as leader, or None. If several nodes act as leader, this is the one with the highest epoch.
         """
     @property
     def live_members(self) -> int:
@@ -402,29 +445,14 @@ class Cluster:
         The simulated time in milliseconds since the start.
         """
     @property
-    def now_ns(self) -> int:
+    def quorum_kind(self) -> str:
         """
-        The simulated time in whole nanoseconds since the start.
+        What a leader needs: 'majority' (of the voters), 'custom' (another rule, such as weights), 'service' (only the protocol's services) or 'none'.
         """
     @property
     def records(self) -> bool:
         """
         Whether trace and history are kept.
-        """
-    @property
-    def what_hinders(self) -> str:
-        """
-        The likely reason why a possible election has not succeeded, such as slow links, lost messages or split votes; empty if unknown.
-        """
-    @property
-    def why_no_leader(self) -> str:
-        """
-        Why no leader can be elected right now; empty if one can.
-        """
-    @property
-    def why_not_agreed(self) -> str:
-        """
-        Why the live nodes do not agree on the leader; empty if they do.
         """
 class Session:
     """
@@ -443,7 +471,7 @@ class Session:
         """
         The index of the current branch.
         """
-def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg4: typing.Any) -> typing.Any:
+def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg4: typing.Any, arg5: str, arg6: typing.Any) -> typing.Any:
     """
     Rebuilds a pickled Event or PendingEvent.
     """
@@ -459,6 +487,10 @@ def check_distribution(value: typing.Any, name: str) -> typing.Any:
     """
     A delay distribution in full form, from a number, a pair (min, max) or a dictionary.
     """
+def check_labels(labels: list[typing.Any], services: collections.abc.Sequence[str]) -> None:
+    """
+    Raises ValueError if the members' labels are invalid.
+    """
 def check_link(link: typing.Any) -> None:
     """
     Raises ValueError if a link's settings are invalid.
@@ -467,9 +499,9 @@ def check_machine(machine: typing.Any) -> None:
     """
     Raises ValueError if a machine's settings are invalid.
     """
-def check_options(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
+def check_options(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], labels: typing.Any = None, with_ids: bool = False) -> typing.Any:
     """
-    The options of a protocol with defaults filled in.
+    The options of a protocol with defaults filled in. They name nodes by `labels`, or in the result by ids if `with_ids` is set.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it, its value and what is allowed.
@@ -493,10 +525,6 @@ def deviations_of_phi(phi: typing.Annotated[numpy.typing.ArrayLike, numpy.float6
 def draw_distribution(value: typing.Any, size: typing.SupportsInt | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex) -> numpy.typing.NDArray[numpy.float64]:
     """
     Samples a delay distribution exactly as the engine does, in milliseconds.
-    """
-def is_quorum(quorum: typing.Any, voters: typing.SupportsInt | typing.SupportsIndex, votes: collections.abc.Sequence[typing.SupportsInt | typing.SupportsIndex]) -> bool:
-    """
-    Whether these votes form a quorum. The number of voters matters for quorums that only count votes.
     """
 def load_protocol(path: str) -> tuple[str, typing.Any]:
     """
@@ -537,6 +565,10 @@ def run_watched(work: collections.abc.Callable[..., typing.Any], check: collecti
     """
     Returns work(). During long events, the engine calls check(), which may raise.
     """
+def topology(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
+    """
+    The links between a protocol's members, as a dictionary: order, edges, directed.
+    """
 def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], *, watched: typing.SupportsInt | typing.SupportsIndex = 1, watcher: typing.SupportsInt | typing.SupportsIndex = 2, warm_up_ms: typing.SupportsFloat | typing.SupportsIndex, observe_ms: typing.SupportsFloat | typing.SupportsIndex, crash_after_ms: typing.Any, horizon_ms: typing.SupportsFloat | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex, first: typing.SupportsInt | typing.SupportsIndex = 0, trials: typing.SupportsInt | typing.SupportsIndex) -> dict[str, typing.Any]:
     """
     Runs trials in which one node watches another. They measure how often it suspects a live node, and how fast it detects a crash. Runs on the calling thread.
@@ -551,4 +583,4 @@ max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
 session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
-trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'rounds', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'events', 'measured', 'censored', 'violated']
+trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'measured', 'censored', 'violated']

@@ -5,6 +5,7 @@ from typing import Any, ClassVar
 
 from electionlab.model.network import Resource
 from electionlab.model.quorums import Quorum
+from electionlab.model.topology import Topology
 
 WITH_WORKLOAD: dict[str, type[Protocol]]
 PROTOCOLS: dict[str, type[Protocol]]
@@ -21,6 +22,8 @@ class Protocol:
     def __init__(self, nodes: int, **options: Any) -> None: ...
     def __eq__(self, other: object) -> bool: ...
     __hash__: ClassVar[None]  # type: ignore[assignment]
+    @property
+    def topology(self) -> Topology: ...
     def with_workload(self, resource: Resource) -> Protocol: ...
 
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
@@ -41,14 +44,18 @@ class Raft(Protocol):
     Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
         timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        logs: The end of each node's log as (last term, last index), starting with node 1. (0, 0) is an empty log. By default, all logs are empty. Default ().
-        terms: Each node's initial term, starting with node 1. It must be at least the last term in the node's log, which is also the default. Default ().
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], starting with node 1. By default, all logs are empty. Default ().
+        terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
+        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
         pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
         check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
         quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
@@ -56,7 +63,7 @@ class Raft(Protocol):
         stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
         reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
         clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
-        priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
+        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
         non_voters: Nodes that follow the leader but neither vote nor run for election (learners). Default ().
         witnesses: Nodes that vote but never run for election. Default ().
         quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
@@ -85,6 +92,7 @@ class Raft(Protocol):
         retry_interval_ms: float = 0.0,
         logs: Sequence[Any] = (),
         terms: Sequence[Any] = (),
+        allow_impossible: bool = False,
         pre_vote: bool = False,
         check_quorum: bool = False,
         quorum_timeout_ms: float = 0.0,
@@ -113,7 +121,10 @@ class Bully(Protocol):
     Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed two one-way delays. Default 50.
         coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it starts a new election. Must exceed answer_timeout_ms plus two one-way delays. Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
@@ -147,7 +158,11 @@ class Ring(Protocol):
     Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Elections travel clockwise only. Default ().
         ack_timeout_ms: How long a node waits for an acknowledgement before it skips its successor. Must exceed two one-way delays. Default 40.
         round_timeout_ms: How long a node waits for an election to end before it starts a new one. It waits at least 2 n ack_timeout_ms, enough for two rounds that skip all other nodes. Default 600.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
@@ -164,6 +179,7 @@ class Ring(Protocol):
         self,
         nodes: int,
         *,
+        order: Sequence[Any] = (),
         ack_timeout_ms: float = 40.0,
         round_timeout_ms: float = 600.0,
         heartbeat_interval_ms: float = 50.0,
@@ -179,7 +195,10 @@ class LeLann(Protocol):
     Weaknesses: nodes wait forever if an id is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
@@ -207,7 +226,10 @@ class ChangRoberts(Protocol):
     Weaknesses: nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 1000000.
+        nodes: The number of members, from 1 to 1000000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
@@ -235,7 +257,10 @@ class Franklin(Protocol):
     Weaknesses: may never finish if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
@@ -263,7 +288,10 @@ class Peterson(Protocol):
     Weaknesses: may fail if messages are reordered; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
@@ -293,7 +321,10 @@ class HirschbergSinclair(Protocol):
     Weaknesses: may never elect a leader if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
@@ -321,7 +352,10 @@ class ItaiRodeh(Protocol):
     Weaknesses: several leaders if the assumed ring size is wrong; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         order: The nodes in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
         initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
         ids: Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used. Default 0.
@@ -351,7 +385,10 @@ class FloodMax(Protocol):
     Weaknesses: several leaders if the diameter is underestimated or the optimised variant's rounds are too short; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         variant: Whether a node sends in every round, or only after it learns of a greater id. One of 'plain', 'optimised'. Default 'plain'.
         topology: The shape of the graph. With 'edges', the option `edges` defines it. One of 'ring', 'line', 'star', 'complete', 'grid', 'edges'. Default 'ring'.
         edges: Pairs of neighbours, for topology='edges' only. Each pair appears once, and together they must connect all nodes. Default ().
@@ -387,7 +424,10 @@ class ZkRecipe(Protocol):
     Weaknesses: no leader while the service is down; an isolated or paused leader may act after its session has expired.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
         connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
@@ -427,7 +467,10 @@ class ZkLock(Protocol):
     Weaknesses: every change wakes all nodes; no leader while the service is down; an isolated or paused leader may act after its session has expired.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
         tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
         connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
@@ -467,7 +510,10 @@ class Zab(Protocol):
     Weaknesses: needs a majority; may wait a long time for a vote, because retries back off.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         tick_time_ms: Length of a tick; above 0. A leader pings twice per tick. ZooKeeper uses 2000. Default 40.
         init_limit: How many ticks each step of discovery and synchronisation may take; at least 1. Default 10.
         sync_limit: How many ticks of silence make a leader and a follower disconnect; at least 1. Default 5.
@@ -476,7 +522,8 @@ class Zab(Protocol):
         max_notification_interval_ms: The interval between resends doubles up to this limit, which must be at least the initial interval. ZooKeeper uses 60000. Default 400.
         connect_retry_ms: Time between attempts to connect to the elected leader; above 0. ZooKeeper uses 100. Default 40.
         connect_tries: How many refused connections make a follower start a new election; at least 1. ZooKeeper uses 5. Default 5.
-        histories: Each node's initial disk as (current epoch, epoch of its last zxid, counter of its last zxid), starting with node 1. If empty, all nodes are new. Default ().
+        histories: Each node's initial disk as (current epoch, epoch of its last zxid, counter of its last zxid), in the order of `nodes`. If empty, all nodes are new. Default ().
+        allow_impossible: Also accept histories that no run of Zab can produce. Zab's guarantees do not hold for them. Default False.
         mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'fle_backward_round', 'fle_mixed_epochs'. Default ().
 
     Raises:
@@ -498,6 +545,7 @@ class Zab(Protocol):
         connect_retry_ms: float = 40.0,
         connect_tries: int = 5,
         histories: Sequence[Any] = (),
+        allow_impossible: bool = False,
         mutations: Collection[str] = (),
     ) -> None: ...
 
@@ -509,7 +557,10 @@ class GarciaMolina(Protocol):
     Weaknesses: takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a fencing token.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         answer_timeout_ms: How long a node waits for the answer to a call before it considers the other node down. Must exceed two one-way delays. Default 50.
         check_interval_ms: Time from one round of a coordinator's calls to the next; above 0. Default 50.
         coordinator_timeout_ms: How long a node waits for a call from its coordinator before it probes the coordinator or, if halted, starts an election. Should exceed check_interval_ms. Default 200.
@@ -537,7 +588,10 @@ class Invitation(Protocol):
     Weaknesses: a coordinator on each side of a partition; group numbers cannot be used for fencing.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         check_interval_ms: How often a coordinator looks for other coordinators; above 0. Default 50.
         answer_timeout_ms: How long a node waits for the answers to a call; above 0. Should exceed two one-way delays. Default 30.
         invitation_timeout_ms: How long a coordinator waits for acceptances; above 0. Should exceed three one-way delays. Default 50.
@@ -569,7 +623,10 @@ class Lease(Protocol):
     Weaknesses: the manager is a single point of failure; a paused holder still acts as leader when it resumes.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last request that it granted; above 0. Default 150.
         renew_interval_ms: Time between a holder's renewal requests. Must be below the part of lease_ttl_ms that the holder relies on. Default 50.
         retry_interval_ms: Range of the random time between requests from a member without the lease; above 0. Default (30, 60).
@@ -603,7 +660,10 @@ class KubernetesLease(Protocol):
     Weaknesses: does not fence; a leader keeps acting until RenewDeadline even if it sees another leader.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         lease_duration_ms: How long the record must stay unchanged before a candidate takes over; at least 1000. The record stores it rounded down to whole seconds. Default 15000.
         renew_deadline_ms: How long a leader tries to renew before it gives up; below lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
         retry_period_ms: Time between a leader's renewals, and between retries; above 0. Default 2000.
@@ -641,7 +701,10 @@ class EtcdRecipe(Protocol):
     Weaknesses: two leaders for a second, because clients time a session from the reply and poll for its end.
 
     Args:
-        nodes: The number of members, from 1 to 10000.
+        nodes: The number of members, from 1 to 10000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         session_ttl_ms: TTL of a session's lease; a whole number of seconds, at least 1000. Default 60000.
         count_from: When a client starts timing its session: on receiving a reply, as etcd's client does, or on sending the request. One of 'sending', 'receiving'. Default 'receiving'.
         keep_alive_poll_ms: How often a client checks whether a keep-alive is due; above 0. Default 500.
@@ -679,11 +742,14 @@ class Paxos(Protocol):
     Weaknesses: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
 
     Args:
-        nodes: The number of members, from 1 to 999.
+        nodes: The number of members, from 1 to 999, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         proposers: The nodes that propose, in this order; all nodes if empty. Default ().
         propose_after_ms: Range of the time from a proposer's start to its first proposal. Default (0, 100).
         stagger_ms: Each proposer waits this much longer than the one before it in the list. Default 0.
-        values: The value that each node proposes, starting with node 1. If empty, each node proposes itself and the chosen node leads. Default ().
+        values: The value that each node proposes, in the order of `nodes`. If empty, each node proposes itself and the chosen node leads. Default ().
         backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0 it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
         round_timeout_ms: How long a proposer waits for answers from a quorum before it retries; above 0. Default 100.
         learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells everyone, or to the proposer only, or to all nodes. One of 'announced', 'proposer', 'broadcast'. Default 'announced'.
@@ -721,7 +787,10 @@ class MultiPaxos(Protocol):
     Weaknesses: needs a majority; a node that cannot hear the leader unseats it.
 
     Args:
-        nodes: The number of members, from 1 to 999.
+        nodes: The number of members, from 1 to 999, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         failure_timeout_ms: Range of the time that a node waits to hear from a leader before it runs for election. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0, below the failure timeout. Default 50.
         patience: How a node chooses its failure timeout: at random from the range each time, or as the minimum plus one rank_step_ms for each lower node. One of 'random', 'ranked'. Default 'random'.
@@ -751,7 +820,10 @@ class Viewstamped(Protocol):
     Weaknesses: loses a timeout if the next primary is down; without durable views, a slow view-change message may undo committed operations.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         heartbeat_interval_ms: Time between an idle primary's Commits; above 0, below primary_timeout_ms. Default 50.
         primary_timeout_ms: How long the primary may be silent before a node starts a view change. Default 200.
         view_change_timeout_ms: How long a view change may take before a node moves on to the next view. Should exceed four one-way delays. Default 100.
@@ -783,13 +855,18 @@ class RaftLog(Protocol):
     Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
 
     Args:
-        nodes: The number of members, from 1 to 64.
+        nodes: The number of members, from 1 to 64, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
         timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        terms: Each node's initial term, starting with node 1. It must be at least the last term in the node's log, which is also the default. Default ().
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], starting with node 1. By default, all logs are empty. Default ().
+        terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
+        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
         pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
         check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
         quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
@@ -797,7 +874,7 @@ class RaftLog(Protocol):
         stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
         reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
         clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
-        priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
+        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
         witnesses: Nodes that vote but never run for election. Default ().
         quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
         backoff_limit_ms: After each failed election, a node doubles the maximum of its election timeout, up to this limit. With 0, the timeout never grows. Default 0.
@@ -806,7 +883,6 @@ class RaftLog(Protocol):
         heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer them while they write, as in hashicorp/raft. Default True.
         vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for others. If not, it asks first, but handles the answers only after the write. Default True.
         election_timer_waits_for_disk: Whether the election timer starts only after the node has written its vote or its new entries. Default False.
-        logs: Each node's initial log as the terms of its entries, starting with node 1. Each entry's value is its index. By default, all logs are empty. Default ().
         voters: The initial voters. By default, these are all nodes except the non_voters. A node in neither list waits until it is added. Default ().
         non_voters: The initial learners, which receive the log but do not count towards a quorum. Default ().
         max_entries: The maximum number of entries in one message; at least 1. Default 64.
@@ -831,7 +907,9 @@ class RaftLog(Protocol):
         timeout_policy: str = 'redrawn',
         tick_ms: float = 1.0,
         retry_interval_ms: float = 0.0,
+        logs: Sequence[Any] = (),
         terms: Sequence[Any] = (),
+        allow_impossible: bool = False,
         pre_vote: bool = False,
         check_quorum: bool = False,
         quorum_timeout_ms: float = 0.0,
@@ -848,7 +926,6 @@ class RaftLog(Protocol):
         heartbeats_wait_for_disk: bool = True,
         vote_requests_wait_for_disk: bool = True,
         election_timer_waits_for_disk: bool = False,
-        logs: Sequence[Any] = (),
         voters: Sequence[Any] = (),
         non_voters: Sequence[Any] = (),
         max_entries: int = 64,
@@ -867,7 +944,10 @@ class HeartbeatElection(Protocol):
     Weaknesses: two leaders in a partition and after every false alarm; no epoch to use as a fencing token.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         detector: The failure detector: a fixed timeout, Chen, Toueg and Aguilera's NFD-S (needs synchronised clocks) or NFD-E, or phi accrual. One of 'fixed', 'nfd_s', 'nfd_e', 'phi'. Default 'fixed'.
         heartbeat_interval_ms: Time between a node's heartbeats (eta); above 0. Default 50.
         timeout_ms: For 'fixed': how long a peer may be silent before it is suspected. Should exceed the heartbeat interval plus the variation in delay. Default 200.
@@ -913,7 +993,10 @@ class Swim(Protocol):
     Weaknesses: views differ for a while; two leaders in a partition; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         period_ms: The protocol period, in which each node probes one other node. Should exceed ping_timeout_ms plus four one-way delays. Default 200.
         ping_timeout_ms: How long a node waits for an ACK before it asks proxies. Should exceed two one-way delays. Default 50.
         proxies: How many proxies are asked to ping a silent node (k); may be 0. Default 3.
@@ -949,7 +1032,10 @@ class Omega(Protocol):
     Weaknesses: two leaders in a partition and while it settles; no epoch.
 
     Args:
-        nodes: The number of members, from 1 to 1000.
+        nodes: The number of members, from 1 to 1000, or their labels,
+            such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
+            sorted order. The list gives the order of a ring, and of the entries in options
+            that have one entry per node.
         heartbeat_interval_ms: Time between a leader's ALIVE messages (eta); above 0. Default 50.
         timeout_ms: The initial timeout for a peer. Should exceed the heartbeat interval, ideally by more than the variation in delay. Default 150.
         timeout_increment_ms: How much a timeout grows each time it expires; above 0. Default 10.
