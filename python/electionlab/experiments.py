@@ -380,7 +380,7 @@ class Partition(WithLeader):
 
         def is_too_large(size: int) -> bool:
             rest = order[size:] + services
-            return cluster._forms_quorum(order[:size]) or not cluster.forms_quorum(rest)
+            return cluster._forms_quorum(order[:size]) or not cluster._forms_quorum(rest)
 
         if self.leader_side is not None:
             size = whole_number("leader_side", self.leader_side, 1, len(members) - 1)
