@@ -989,8 +989,9 @@ class Cluster(Interventions, _core.Cluster):
         def observer(event: Event) -> None:
             # Ask the event and not the cluster, because an earlier callback may have crashed the
             # leader already.
-            if event.role == "leader" and self._elected_in(event.node) == event.step:
-                callback(Leader(event.node, event.epoch, event.at_ms, word))
+            node = event.node if event.role == "leader" else None
+            if node is not None and self._elected_in(node) == event.step:
+                callback(Leader(node, event.epoch, event.at_ms, word))
 
         return self.observe(observer)
 

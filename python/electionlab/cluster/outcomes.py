@@ -285,9 +285,9 @@ class Failover:
     """
 
     lost_ms: float
-    leader: Label | None
+    leader: Label
     by_fault: bool
-    successor: int | None
+    successor: Label | None
     detection_ms: float | None
     election_ms: float | None
     elected_ms: float | None
