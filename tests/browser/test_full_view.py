@@ -408,7 +408,8 @@ def save_failover(protocol: Any, path: Path, **options: Any) -> el.Cluster:
     cluster.run_for(40)
     cluster.crash("leader")
     cluster.run_until_leader(agreed=True)
-    cluster.heal()
+    with pytest.warns(el.types.UsageWarning):
+        cluster.heal()
     cluster.trace.to_html(path, view="full")
     return cluster
 

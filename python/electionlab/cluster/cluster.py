@@ -325,7 +325,9 @@ class Cluster(Interventions, _core.Cluster):
             )
         before = self.now, self.event_count
         stopped = self._run(until, max_events, stop, None)
-        if not stopped and until and max_events and before == (self.now, self.event_count):
+        # A time with a fraction was computed, as in leader.at_ms + wait, and may well be now.
+        is_typed = until >= 1 and until % 1 == 0
+        if not stopped and is_typed and max_events and before == (self.now, self.event_count):
             warn_direct_caller(
                 f"run had no effect: until={until!r} counts from the start, and the time is now "
                 f"{self.now:g} ms. run_for({until!r}) runs that much longer"

@@ -187,7 +187,9 @@ MODELS = {
 def test_both_searches_find_the_same_states_and_transitions(name: str) -> None:
     model, *documented = MODELS[name]
     states, transitions, levels = explore(model)
-    raft = el.RaftLog(model.nodes, logs=[list(terms) for terms in model.logs])
+    # With two nodes, no election leads to the logs of "repair", but they keep the model small.
+    terms = [log[-1] for log in model.logs]
+    raft = el.RaftLog(model.nodes, logs=model.logs, terms=terms, allow_impossible=True)
     asked: dict[str, Any] = {
         "faults": el.checker.Budget(reboots=model.reboots),
         "bounds": el.checker.Bounds(epoch=model.last_term, copies=1),

@@ -64,8 +64,7 @@ def test_run_stops_at_the_given_time() -> None:
     assert cluster.run(400.5) is False
     assert cluster.now == 400.5
     assert cluster.pending[0].at_ms > 400.5
-    with pytest.warns(el.types.UsageWarning):
-        assert cluster.run(cluster.now) is False
+    assert cluster.run(cluster.now) is False
     assert cluster.run(np.float64(401)) is False
     assert cluster.now == 401.0
     events = cluster.event_count
@@ -534,8 +533,7 @@ def test_a_run_call_that_executes_no_event_keeps_the_redo_history() -> None:
     cluster.undo(5)
     assert cluster.run_until_leader()
     assert cluster.run_until_leader(agreed=True)
-    with pytest.warns(el.types.UsageWarning):
-        assert cluster.run(cluster.now) is False
+    assert cluster.run(cluster.now) is False
     assert cluster.run(max_events=0) is False
     assert cluster.run(stop="leader")
     assert cluster.last_event == last

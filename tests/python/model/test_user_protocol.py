@@ -55,6 +55,7 @@ MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 5), clock_drift_ppm=(-30
     ("engine", "python"), [(el.Bully, PythonBully), (el.Raft, PythonRaft)], ids=["bully", "raft"]
 )
 @pytest.mark.parametrize("seed", range(12))
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")
 def test_a_python_port_gives_the_same_run_as_the_built_in_protocol(
     engine: Any, python: Any, seed: int
 ) -> None:

@@ -247,7 +247,7 @@ def test_leader_crash_needs_a_heartbeat_interval_if_the_protocol_has_none() -> N
     with pytest.raises(ValueError, match="heartbeat_interval_ms=None: swim has no such option"):
         el.sweep(el.Swim(nodes=5), experiment=CRASH)
     crash = experiments.leader_crash(heartbeat_interval_ms=100)
-    assert len(el.sweep(el.Swim(nodes=5), experiment=crash, trials=2)) == 2
+    assert el.sweep(el.Swim(nodes=5), experiment=crash, trials=2).trials == (2,)
 
 
 # --- trials in Python -----------------------------------------------------------------------------
@@ -377,7 +377,7 @@ def test_a_sweep_stops_at_the_requested_precision_whatever_the_chunk_size(
     result = raft(over, until=until, trials=100)
     counts = result.trials
     assert counts[0] in (100, 200, 400, 800, 1600, 3200)
-    assert result.estimate("agreed_ms").relative_half_width <= 0.02
+    assert result[0].estimate("agreed_ms").relative_half_width <= 0.02
     assert counts[1] == 6000  # the cap: the median lies where few trials are
     monkeypatch.setattr("electionlab.sweeps.chunks.FIRST_TRIALS", 64)
     again = raft(over, until=until, trials=100, threads=3)
@@ -512,7 +512,7 @@ def test_a_sweep_result_round_trips_through_parquet(whole: el.sweeps.Sweep, tmp_
     back.to_parquet(tmp_path / "b.parquet")
     assert (tmp_path / "b.parquet").read_bytes() == path.read_bytes()
     half = raft({"election_timeout_ms": RANGES, "nodes": [3, 5]}, trials=10, first_trial=40)
-    assert len(back + half) == 300
+    assert sum((back + half).trials) == 300
     for damage in (b"", path.read_bytes()[:200], b"x" * 500):
         (tmp_path / "c.parquet").write_bytes(damage)
         with pytest.raises(ValueError, match="is not a sweep result"):

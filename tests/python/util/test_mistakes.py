@@ -162,6 +162,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("c.nodes[1].node == c.node(1)['node'] == 1", WORKS, ""),
     ("c.metrics.split_votes == 0", WORKS, ""),
     ("el.presets.etcd is el.presets['etcd']", WORKS, ""),
+    ("c.trace[0] == list(c.trace)[0]", WORKS, ""),
     ("c.kill(1)", AttributeError, "'crash'"),
     ("c.run_untill_leader()", AttributeError, "'run_until_leader'"),
     ("c.time", AttributeError, "'now'"),
@@ -197,6 +198,8 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("el.delays.uniform", AttributeError, "min_ms max_ms"),
     ("el.protocols.Raft", AttributeError, "electionlab.Raft"),
     # Files
+    ("c.trace.save('run.html')", ValueError, "path to_html"),
+    ("c.trace.save('nowhere/run.jsonl')", OSError, "nowhere"),
     ("c.trace.to_html()", ValueError, "path"),
     ("c.plot('run.png')", ValueError, "savefig"),
     # Sweeps
@@ -234,6 +237,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
 # fmt: on
 
 
+@pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize(("code", "outcome", "names"), MISTAKES, ids=[m[0] for m in MISTAKES])
 def test_a_mistake_works_or_is_explained(
     code: str,
@@ -252,7 +256,6 @@ def test_a_mistake_works_or_is_explained(
     if outcome is WORKS:
         assert eval(last, scope)
         return
-    # The tests turn warnings into errors.
     with pytest.raises(outcome) as raised:
         exec(last, scope)
     assert [name for name in names.split() if name not in str(raised.value)] == []

@@ -88,8 +88,8 @@ struct RaftOptions {
                "How often a candidate resends its request to nodes that have not answered. With 0, "
                "it never does.");
         option("logs", self.logs,
-               "Each node's initial log as the terms of its entries, such as [1, 1, 2], starting "
-               "with node 1. By default, all logs are empty.");
+               "Each node's initial log as the terms of its entries, such as [1, 1, 2], in the "
+               "order of `nodes`. By default, all logs are empty.");
         option(
             "terms", self.terms,
             "Each node's initial term, in the order of `nodes`. It must be at least the last term "
