@@ -58,7 +58,7 @@ class SavedRun:
         if "observed" in self.trace.recipe:
             return "it shows a real system"
         if self.trace.why_read_only:
-            return "its file does not replay, so nothing has verified it"
+            return "the engine could not reproduce or verify its trace"
         if protocol["in_python"]:
             return "its protocol is written in Python"
         return "its protocol was loaded from a library" if protocol.get("library") else ""

@@ -36,7 +36,15 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         raise ValueError(f"within_ms={within_ms!r}: must be above 0")
     options, members = trace.recipe["protocol"]["options"], trace.labels[: trace.nodes]
     config = {} if isinstance(members, range) else {"labels": list(members)}
-    cluster = _core.Cluster(trace.protocol, trace.nodes, options, config, False)
+    try:
+        cluster = _core.Cluster(trace.protocol, trace.nodes, options, config, False)
+    except ValueError:
+        if trace.why_read_only is None:
+            raise
+        raise ValueError(
+            "acknowledged: needs the protocol's quorums, but this trace is read-only: "
+            + trace.why_read_only
+        ) from None
 
     @functools.cache
     def quorum(ids: frozenset[int]) -> bool:

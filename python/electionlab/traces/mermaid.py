@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
+from electionlab import _core
 from electionlab._util.untrusted import shown
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.traces import timeline
@@ -62,7 +63,7 @@ def _note(at_ms: float, row: float, over: str, text: str) -> _Line:
 
 
 def _arrow(trace: Trace, message: timeline.Message) -> _Line:
-    fields = fields_in_words(trace.row(message.row))
+    fields = fields_in_words(trace.message(message.row) or {})
     text = message.kind + (f"({fields})" if fields else "")
     if message.fate != "delivered":
         text += f" [{message.fate}" + (f", {message.reason}]" if message.reason else "]")
@@ -118,9 +119,17 @@ def _cuts(trace: Trace, start: float, end: float, everyone: str) -> Iterator[_Li
     """Yields a note whenever the set of cut links changes."""
     spans = timeline.cut_spans(trace)
     starts = {span.start_ms for span in spans}
+    # The row of the last change at each instant, so that a note follows what was sent before it.
+    c, cutting = trace.columns, [_core.action_kinds.index(a) for a in ("partition", "cut", "heal")]
+    changes = (c["kind"] == trace.row_kinds.index("action")) & np.isin(c["detail"], cutting)
+    row_at = {c["time_ns"][row] / 1e6: row for row in np.flatnonzero(changes).tolist()}
     for span in spans:
-        if span.start_ms <= end and span.end_ms > start:
-            text = timeline.describe_cut(span.links, trace.labels, trace.nodes)
-            yield _note(max(span.start_ms, start), -1, everyone, text)
-            if span.end_ms not in starts and span.end_ms <= end and span.end_ms < trace.end_ms:
-                yield _note(span.end_ms, -1, everyone, "all links are healed")
+        if span.start_ms > end or span.end_ms <= start:
+            continue
+        text = timeline.describe_cut(span.links, trace.labels, trace.nodes)
+        if span.start_ms < start:
+            yield _note(start, -1, everyone, f"{text} still holds")
+        else:
+            yield _note(span.start_ms, row_at.get(span.start_ms, -1), everyone, text)
+        if span.end_ms not in starts and span.end_ms <= end and span.end_ms < trace.end_ms:
+            yield _note(span.end_ms, row_at[span.end_ms], everyone, "all links are healed")

@@ -109,7 +109,8 @@ class _Rows:
         entry = self._rows[row]
         if "text" in entry or entry["kind"] not in ("note", "violation", "action"):
             return shown(entry.get("text", ""))
-        parts = [entry.get("invariant"), entry.get("note"), fields_in_words(entry)]
+        fields = fields_in_words(entry.get("fields", {}))
+        parts = [entry.get("invariant"), entry.get("note"), fields]
         return shown(": ".join(part for part in parts if part))
 
     def line(self, row: int) -> str:
@@ -120,7 +121,7 @@ class _Rows:
     def _describe(self, row: int) -> str:
         entry, word = self._rows[row], self._about["epoch_word"]
         node, peer = (self._names.get(entry.get(name), "") for name in ("node", "peer"))
-        message, fields = entry.get("message_kind", ""), fields_in_words(entry)
+        message, fields = entry.get("message_kind", ""), fields_in_words(entry.get("fields", {}))
         message += f"({fields})" if fields and message else ""
         timer = f"its {entry['timer']} timer" if "timer" in entry else ""
         match entry["kind"]:
@@ -150,9 +151,15 @@ class _Rows:
                 return f"{node}: {self.text(row) or kind}"
 
 
-def fields_in_words(row: Mapping[str, Any]) -> str:
-    """Formats the fields of a row, such as "term 2, granted True"."""
-    return ", ".join(f"{name} {value}" for name, value in row.get("fields", {}).items())
+def fields_in_words(fields: Mapping[str, Any]) -> str:
+    """Formats the fields of a row, such as "term 2, last_log (term 1, index 4)"."""
+    return ", ".join(f"{name} {_in_words(value)}" for name, value in fields.items())
+
+
+def _in_words(value: Any) -> str:
+    if isinstance(value, dict):
+        return f"({fields_in_words(value)})"
+    return f"[{', '.join(map(_in_words, value))}]" if isinstance(value, list) else str(value)
 
 
 class ReadOnlyTrace(Trace):
@@ -210,7 +217,7 @@ class SavedTrace(ReadOnlyTrace):
         if not asked.get("in_python"):
             with contextlib.suppress(ValueError, TypeError):
                 return make_protocol(asked["name"], self._given, asked["options"]).topology
-        return super().topology
+        return Topology(self._given) if isinstance(self._given, list) else super().topology
 
     @property
     def hash(self) -> str:

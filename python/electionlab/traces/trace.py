@@ -242,7 +242,7 @@ class Trace:
     def topology(self) -> Topology:
         """The protocol's links between the members. For real servers they are all to all."""
         protocol = self._about.get("object")
-        return Topology(range(1, self.nodes + 1)) if protocol is None else protocol.topology
+        return Topology(self.labels[: self.nodes]) if protocol is None else protocol.topology
 
     def message(self, row: int) -> dict[str, Any] | None:
         """Returns the fields of the message in a trace row, or None if the row has none."""

@@ -188,6 +188,7 @@ def test_faults_of_every_kind_are_counted() -> None:
 def test_a_run_with_labels_is_graded_in_its_labels(nodes: list[Any], tmp_path: Path) -> None:
     first, *others = sorted(nodes)
     cluster = el.Cluster(el.Raft(nodes), seed=1, initial_leader=first)
+    cluster.run(until=10)
     cluster.partition([first], others)
     cluster.run(until=500)
     leader = cluster.leader

@@ -49,6 +49,17 @@ def test_a_window_shows_its_own_messages_leaders_and_crashes(
     assert text.count("n1: crashes") == crashes
 
 
+def test_a_cut_and_its_repair_appear_in_order_among_the_messages() -> None:
+    cluster = el.Cluster(el.Raft(2), seed=1, initial_leader=1)
+    cluster.run(until=20)
+    cluster.partition([1], [2])
+    cluster.run(until=50)
+    cluster.heal()
+    cluster.run(until=110)
+    text = cluster.trace.to_mermaid(start_ms=10)
+    assert re.findall(r"partition|-x|healed|n1->>", text) == ["partition", "-x", "healed", "n1->>"]
+
+
 def test_a_shortened_diagram_says_so_and_keeps_the_leaders() -> None:
     trace = failover()
     text = trace.to_mermaid(max_messages=2)

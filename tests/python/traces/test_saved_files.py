@@ -109,7 +109,7 @@ def test_a_trace_that_no_longer_replays_opens_read_only(
     trace = read_only(path, f"fedcba987654.*{why}")
     assert live.why_read_only is None
     assert (trace.hash, trace.labels, trace.notes()) == (live.hash, live.labels, live.notes())
-    for table in ("messages", "votes", "leaders", "acknowledged"):
+    for table in ("messages", "votes", "leaders"):
         pd.testing.assert_frame_equal(getattr(trace, table)(), getattr(live, table)())
     assert trace.to_mermaid() == live.to_mermaid()
     assert str(pickle.loads(pickle.dumps(trace))) == str(trace)
@@ -152,6 +152,20 @@ def test_a_read_only_ring_gives_the_same_gif(tmp_path: Path) -> None:
     for name, one in (("live.gif", cluster.trace), ("saved.gif", trace)):
         one.animate(tmp_path / name, seconds=0.2)
     assert (tmp_path / "saved.gif").read_bytes() == (tmp_path / "live.gif").read_bytes()
+
+
+def test_a_table_that_needs_the_protocol_works_or_says_why_not(tmp_path: Path) -> None:
+    live, path = split().trace, tmp_path / "run.jsonl"
+    assert read_only(saved(live, path, OTHER_EVENTS)).acknowledged().equals(live.acknowledged())
+    with pytest.raises(ValueError, match=r"read-only.*takeover"):
+        read_only(saved(live, path, RENAMED_OPTION)).acknowledged()
+
+
+def test_a_read_only_ring_keeps_its_order(tmp_path: Path) -> None:
+    cluster = el.Cluster(el.ChangRoberts([3, 7, 1, 12]), seed=1)
+    cluster.run()
+    path = saved(cluster.trace, tmp_path / "run.jsonl", OTHER_EVENTS)
+    assert read_only(path).topology == cluster.trace.topology
 
 
 def test_a_trace_opens_without_its_library(tmp_path: Path) -> None:
