@@ -17,6 +17,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.cli import app
 from electionlab.cluster import replay
+from electionlab.plot import saving
 from electionlab.traces import trace as trace_module
 from tests.python.traces.test_trace import busy_cluster, put, with_checksum
 from tests.support import ENGINE, ROOT
@@ -136,7 +137,7 @@ def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
     live = split(["carol", "alice", "bob"]).trace
     trace = read_only(saved(live, tmp_path / "run.jsonl", RENAMED_OPTION))
     assert trace.animate() == live.animate()
-    el.plot.save(trace.plot(), tmp_path / "run.png")
+    saving.save(trace.plot(), tmp_path / "run.png")
     trace.to_html(tmp_path / "run.html")
     assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
 
