@@ -135,7 +135,8 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
         if groups is None:
             continue
         said = "no node in the minority runs for election"
-        began = [v for v in inside if v.role == "leader" and v.start_ms >= span.start_ms]
+        # A node that leads from the instant of the cut had its votes before the cut.
+        began = [v for v in inside if v.role == "leader" and v.start_ms > span.start_ms]
         for group in groups:
             reached = [node for node in services if (group[0], node) not in span.links]
             if cluster._forms_quorum([cluster.labels[node - 1] for node in (*group, *reached)]):
