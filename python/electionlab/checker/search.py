@@ -456,7 +456,7 @@ def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
         except AttributeError as error:
             if isinstance(error.obj, dict) and error.name in error.obj:
                 raise AttributeError(
-                    f"{name}: the checker's nodes and messages are dicts, so write "
+                    f"{name}: this part of the checker's state is a dict, so write "
                     f'["{error.name}"] in place of .{error.name}'
                 ) from error
             raise

@@ -304,7 +304,8 @@ def test_metrics_and_reports_are_tables() -> None:
     assert failover.successor == cluster.leader
     assert failover.agreed_ms == pytest.approx(cluster.now - failover.lost_ms)
     assert cluster.fault_report["actions"]["crash"] == {"asked": 1, "effective": 1}
-    cluster.heal()
+    with pytest.warns(el.types.UsageWarning):
+        cluster.heal()
     assert cluster.fault_report["actions"]["heal"] == {"asked": 1, "effective": 0}
     assert "<table>" in after._repr_html_()
     assert after["seed"] == cluster.fault_report["seed"] == cluster.seed == 7

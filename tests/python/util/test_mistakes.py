@@ -232,7 +232,8 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("bool(checked())", UsageWarning, "proved violated"),
     ("checked().ok", AttributeError, "proved violated"),
     ("checked().trace", AttributeError, "counterexample"),
-    ("checked(lambda state: state.nodes[0].role != '')", RuntimeError, '["role"]'),
+    ("not checked(lambda state: state.nodes[0].role != '').violated", WORKS, ""),
+    ("checked(lambda state: all(m.kind for m in state.messages))", RuntimeError, '["kind"]'),
 ]
 # fmt: on
 
