@@ -116,7 +116,7 @@ def test_the_simple_view_tells_the_run_with_labels_and_crashes_the_clicked_node(
 def test_a_ring_is_drawn_clockwise_in_its_order(browser: Any, view: Any) -> None:
     order = [3, 7, 1, 12, 5]
     cluster = el.Cluster(el.ChangRoberts(nodes=order), seed=1)
-    cluster.run(until=3)
+    cluster.run(max_events=5)
     with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view=view)
         page = watched.page
