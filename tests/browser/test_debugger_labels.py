@@ -66,8 +66,7 @@ def test_a_saved_page_shows_labels_acts_on_them_and_saves_a_trace_that_python_lo
         assert len(set(page.locator(".el-lane").all_text_contents())) == 3
         page.select_option("[aria-label=node]", str(id_of(cluster, one)))
         for field in ("leader", "voted_for"):
-            row = page.locator(f".el-fields tr:has(> td:text-is('{field}'))")
-            expect(row.locator("td").last).to_contain_text(str(leader))
+            expect(page.get_by_role("row", name=f"{field} {leader}").first).to_be_visible()
         expect_text(page, ".el-log", f"node {leader}")
         watched.screenshot(f"labels-{kind}-full")
 
