@@ -142,6 +142,7 @@ def reworded_engine(folder: Path) -> Path:
         # The end stays, because the linker may have let another string share it.
         data = data.replace(old, new + old[len(new) :])
     (folder / module.name).write_bytes(data)
+    (folder / "lib").symlink_to(module.parent / "lib")  # holds the hash that trace files name
     return folder / module.name
 
 
@@ -169,6 +170,7 @@ def run_with_double_vote() -> el.Cluster:
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems may reject an edited library")
+@pytest.mark.filterwarnings("ignore::electionlab.types.UsageWarning")  # commands are refused
 def test_rewording_every_note_changes_no_file_hash_grade_or_verdict(tmp_path: Path) -> None:
     runs = {name: solve() for name, solve in SOLUTIONS.items()}
     runs |= {"clients": run_with_clients(), "double_vote": run_with_double_vote()}
