@@ -82,7 +82,7 @@ def test_a_saved_page_shows_labels_acts_on_them_and_saves_a_trace_that_python_lo
         cluster.partition(cluster.labels[:1], cluster.labels[1:])
         expect_event(page, cluster.event_count)
         page.dispatch_event("[data-key='cut 1 2']", "click")
-        cluster.heal(cluster.labels[:1], cluster.labels[1:2])
+        cluster.heal(cluster.labels[:1], cluster.labels[1:2], both_ways=True)
         expect_event(page, cluster.event_count)
         loaded = el.Trace.load(download(page, "trace", tmp_path / "run.jsonl"))
         assert (loaded.hash, loaded.labels) == (cluster.trace.hash, cluster.labels)
