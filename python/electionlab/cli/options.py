@@ -79,6 +79,7 @@ class _Parser:
 _TIME, _SPAN = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
 _DELAY = _Parser("TIME[:TIME]", distribution)
 _BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
+_NODE = _Parser("NODE", count)  # the command line numbers the nodes from 1
 
 
 def _parser_for(name: str, annotation: Any) -> _Parser | None:
@@ -88,6 +89,8 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
     """
     if "Delay" in str(annotation):
         return _DELAY
+    if "NamesNode" in str(annotation):
+        return _NODE
     if name.endswith("_ms"):
         return _SPAN if "tuple" in str(annotation) else _TIME
     if name.endswith("_bytes"):
