@@ -32,6 +32,17 @@ def labels(session: Session) -> list[str]:
     return [entry.label for entry in session.cluster.logs[2]]
 
 
+def test_a_cell_shows_text_as_it_was_proposed(browser: Any) -> None:
+    cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
+    cluster.run_for(1)
+    cluster.propose("{<i>x</i>=1}")
+    with Watched(browser) as watched:
+        watched.show(Session(cluster))
+        cell = watched.page.locator("[data-log='1'] .el-cell:not([data-configuration])").last
+        expect(cell).to_contain_text("'{<i>x</i>=1}'")
+        assert watched.errors == []
+
+
 def test_the_full_view_proposes_values_and_changes_members(browser: Any) -> None:
     session = session_with_logs()
     with Watched(browser) as watched:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
 from electionlab import actions
@@ -31,17 +32,20 @@ def request(
     """Returns the command that a method of `Cluster` sends.
 
     Raises:
-        ValueError: The protocol lacks the command, or the command is for the leader and there is
-            none.
+        ValueError: The protocol lacks the command, the value has the wrong type, or the command is
+            for the leader and there is none.
     """
     protocol = cluster.protocol
     built_in = isinstance(protocol, Protocol)
-    if name not in (_commands(protocol.about) if built_in else protocol.commands):
+    known = _commands(protocol.about) if isinstance(protocol, Protocol) else protocol.commands
+    if name not in known:
         able = [cls.__name__ for cls in PROTOCOLS.values() if name in _commands(cls.about)]
         raise ValueError(
             f"{method}: {type(protocol).__name__} has no command {name!r}; use {', '.join(able)} "
             "or a protocol of your own that declares it"
         )
+    if built_in and not isinstance(value := fields.get("value", 0), (str, Integral)):
+        raise ValueError(f"value={value!r}: must be text or a whole number")
     if label_of(node) == "leader" and cluster.leader is None:
         raise ValueError(f"{method}: no node leads now; call run_until_leader() first")
     if label_of(fields.get("member")) == "leader":
