@@ -124,14 +124,14 @@ TEST_CASE("flood_max: the named topologies have the expected edges and diameter"
             REQUIRE(same.rounds(n) == options.rounds(n));
             const std::int64_t all = n;
             switch (options.topology) {
-                case Topology::ring:
+                case GraphShape::ring:
                     REQUIRE(count == (n <= 2 ? all - 1 : all));
                     break;
-                case Topology::line:
-                case Topology::star:
+                case GraphShape::line:
+                case GraphShape::star:
                     REQUIRE(count == all - 1);
                     break;
-                case Topology::complete:
+                case GraphShape::complete:
                     REQUIRE(count == all * (all - 1) / 2);
                     break;
                 default:
