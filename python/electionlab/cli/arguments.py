@@ -217,6 +217,13 @@ def count(name: str, text: str) -> int | str:
     raise ValueError(f"{name} {text!r}: must be a whole number of at least 0, or unlimited")
 
 
+def node_number(name: str, text: str) -> int:
+    """Parses a node. The command line numbers the nodes from 1."""
+    if not text.isdecimal():
+        raise ValueError(f"{name} {text!r}: must be the number of a node")
+    return int(text)
+
+
 def byte_count(name: str, text: str) -> int:
     """Parses a size such as 500MB or 2GB into a number of bytes."""
     match = re.fullmatch(r"(\d+(?:\.\d*)?)\s*([kKMG]?B|)", text.strip())

@@ -23,7 +23,14 @@ from typing import Annotated, Any, get_args
 import typer
 from typer.models import OptionInfo
 
-from electionlab.cli.arguments import byte_count, count, delay_like, distribution, duration_ms
+from electionlab.cli.arguments import (
+    byte_count,
+    count,
+    delay_like,
+    distribution,
+    duration_ms,
+    node_number,
+)
 from electionlab.cli.output import reports_errors
 from electionlab.protocols.catalog import PROTOCOLS
 
@@ -79,7 +86,7 @@ class _Parser:
 _TIME, _SPAN = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
 _DELAY = _Parser("TIME[:TIME]", distribution)
 _BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
-_NODE = _Parser("NODE", count)  # the command line numbers the nodes from 1
+_NODE = _Parser("NODE", node_number)
 
 
 def _parser_for(name: str, annotation: Any) -> _Parser | None:
