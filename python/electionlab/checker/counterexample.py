@@ -118,6 +118,16 @@ def state_of(cluster: Cluster) -> CheckedState:
     return CheckedState(tuple(nodes), tuple(sorted(messages, key=repr)), ", ".join(cuts))
 
 
+class _ClockError(ValueError):
+    """Raised for a run that the checker found only because its model of clocks is not exact."""
+
+    def __str__(self) -> str:
+        return (
+            "the run does not replay with real clocks, so it may be impossible: the protocol uses "
+            "the value that its clock shows, which the checker models only with Timing(until_ms=...)"
+        )
+
+
 @explained
 class ReplayedRun:
     """Base class of runs that are stored as a list of steps, such as deliveries and crashes.
@@ -128,6 +138,8 @@ class ReplayedRun:
 
     _network = "multiset"
     _tick_ms: float | None = None
+    #: Whether a message may have other numbers in the replay than in the steps.
+    _is_approximate = False
 
     def __init__(self, name: str, steps: list[dict[str, Any]]) -> None:
         self.name = name
@@ -149,9 +161,13 @@ class ReplayedRun:
 
     def __str__(self) -> str:
         lines = [f"{self.name}, {in_steps(len(self))}:"]
-        for number, reasons in enumerate(self._descriptions(), 1):
+        try:
+            descriptions, remark = self._descriptions(), []
+        except _ClockError as error:
+            descriptions, remark = [[in_words(step)] for step in self.steps], [str(error)]
+        for number, reasons in enumerate(descriptions, 1):
             lines.append(f"{number:>4}  " + ("\n" + " " * 10).join(reasons))
-        return "\n".join(lines)
+        return "\n".join(lines + remark)
 
     def notes(self) -> list[list[str]]:
         """Returns the reasons that the nodes gave for their decisions, as one list per step."""
@@ -191,7 +207,7 @@ class ReplayedRun:
             if step["step"] != "start":
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
-                take(cluster, step, self._network)
+                take(cluster, step, self._network, alike=self._is_approximate)
             events.append(cluster.event_count)
         return cluster, events
 
@@ -202,6 +218,10 @@ class ReplayedRun:
         you deliver messages and fire timers yourself. Without `Timing`, only the order of the steps
         is meaningful. The steps are placed 10 ms apart so that they can be drawn, but the nodes'
         clocks stand still, as they do in the checker.
+
+        Raises:
+            ValueError: ``step`` is out of range. Or the check had `Timing` and hit the bound
+                "clock", and the nodes act differently with real clocks.
         """
         total = len(self.steps)
         last = total if step is None else whole_number("step", step, 0, total)
@@ -314,6 +334,17 @@ class Run(ReplayedRun):
         passed = [step["step"] for step in self.steps[: number + 1]].count("tick")
         return self._tick_ms * passed
 
+    def _replay(self, last: int) -> tuple[Cluster, list[int]]:
+        if not self._is_approximate:
+            return super()._replay(last)
+        try:
+            cluster, events = super()._replay(last)
+        except ValueError as error:
+            raise _ClockError from error
+        if last < len(self.states) and _views(state_of(cluster)) != _views(self.states[last]):
+            raise _ClockError
+        return cluster, events
+
     def and_then(self, steps: Sequence[dict[str, Any]]) -> Run:
         """Returns this run extended by more steps."""
         return self._like(self._protocol, [*self.steps, *steps])
@@ -362,7 +393,7 @@ class Run(ReplayedRun):
                 break
             ends.append(len(other.steps))
             if step["step"] != "tick":
-                take(here, step, self._network)
+                take(here, step, self._network, alike=self._is_approximate)
         return other, ends
 
     def _like(self, protocol: Protocol | UserProtocol, steps: list[dict[str, Any]]) -> Run:
@@ -374,6 +405,10 @@ class Run(ReplayedRun):
             cluster.seek(event)
             run.states.append(state_of(cluster))
         return run
+
+
+def _views(state: CheckedState) -> list[tuple[Any, ...]]:
+    return [(node.role, node.leader, node.epoch) for node in state.nodes if node.role != "down"]
 
 
 def _draws(steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
@@ -497,8 +532,8 @@ def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
 def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> PendingEvent | None:
     """Returns the in-flight message that matches ``message``, or None if there is none.
 
-    If nothing matches and ``alike`` is true, returns the oldest message of the same kind on the
-    same link instead.
+    If nothing matches and ``alike`` is true, returns the most similar message of the same kind on
+    the same link instead, and the oldest one among equals.
     """
     found = [
         pending
@@ -515,7 +550,13 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
         for pending in found:
             if _fields_match(pending.fields, message["fields"]):
                 return pending
-    return min(found, key=lambda pending: pending.message) if found and alike else None
+
+    def distance(pending: PendingEvent) -> tuple[int, int]:
+        fields = pending.fields
+        differs = sum(fields.get(name) != value for name, value in message["fields"].items())
+        return differs, pending.message
+
+    return min(found, key=distance) if found and alike else None
 
 
 def _fields_match(fields: Any, asked: Any) -> bool:

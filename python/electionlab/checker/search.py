@@ -479,15 +479,27 @@ def _run(
     rates = dict(timing["rates"] or ())
     network = request["network"]
     run = Run(name, protocol, steps, states, network, leader, tick, result["clocks_show_ms"], rates)
-    # The checker lets time pass by making stored clock readings older. It cannot find them in the
-    # state of a Python protocol, so such a protocol sees time pass only with `Timing.until_ms`.
-    if isinstance(protocol, UserProtocol) and tick is not None:
-        run.stopped_clocks = timing["until_ms"] is None
+    if tick is not None and "clock" in result["bounds_hit"]:
+        # Without `until_ms`, the checker keeps the clocks still and makes the stored times older.
+        # If it knows of no stored times, still clocks reproduce its run. Otherwise the clocks must
+        # run, and a number that a node derives from its clock differs in the replay.
+        stores_times = isinstance(protocol, Protocol) and any(
+            _has_time(protocol.about[part]) for part in ("messages", "disk", "memory")
+        )
+        run.stopped_clocks = timing["until_ms"] is None and not stores_times
+        run._is_approximate = not run.stopped_clocks
     run._fixed_draws = "draws" in result["bounds_hit"]
     run.options = request["options"]
     if request["faults"]["cut_from_start"]:
         run.cut = request["faults"]["partition_family"][0]
     return run
+
+
+def _has_time(described: Any) -> bool:
+    """Whether a description of fields from `Protocol.about` includes a time, at any depth."""
+    if isinstance(described, Mapping):
+        return described.get("type") == "duration_ms" or _has_time(list(described.values()))
+    return isinstance(described, list) and any(map(_has_time, described))
 
 
 def _request(

@@ -88,7 +88,7 @@ def with_links(network: Network, texts: Sequence[str] | None) -> Network:
     links = {}
     for text in texts or ():
         nodes, _, rest = text.strip().partition(" ")
-        ends = [[_node(node) for node in end.split(",")] for end in re.split("[/>]", nodes)]
+        ends = [[node_of(node) for node in end.split(",")] for end in re.split("[/>]", nodes)]
         given = dict(word.partition("=")[::2] for word in rest.split())
         if len(ends) != 2 or not given or not given.keys() <= _LINK_SETTINGS.keys():
             raise ValueError(
@@ -104,7 +104,8 @@ def with_links(network: Network, texts: Sequence[str] | None) -> Network:
     return dataclasses.replace(network, links=links or None)
 
 
-def _node(text: str) -> int | str:
+def node_of(text: str) -> int | str:
+    """Parses a node's label, or a word such as "leader"."""
     return int(text) if text.removeprefix("-").isdecimal() else text
 
 
@@ -120,7 +121,7 @@ def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float 
         more = f", or {extra}" if extra else ""
         raise ValueError(f"{name} {text!r}: must be NODE@TIME such as leader@500ms or 3@2s{more}")
     return (
-        _node(node),
+        node_of(node),
         duration_ms(name, time),
         duration_ms(name, duration) if colon else None,
     )
@@ -163,7 +164,7 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
 
 def nodes_of(text: str) -> int | list[int | str]:
     """Parses a count of nodes, or their labels such as "alice,bob,carol" or "7,12,3"."""
-    labels = [_node(word.strip()) for word in text.split(",")]
+    labels = [node_of(word.strip()) for word in text.split(",")]
     return labels[0] if len(labels) == 1 and isinstance(labels[0], int) else labels
 
 
@@ -188,7 +189,7 @@ def with_node_options(
     by_node: dict[Any, dict[str, Any]] = {}
     for _, match in matches:
         if match:
-            by_node.setdefault(_node(match[1]), {}).update([_option(name, match[2])])
+            by_node.setdefault(node_of(match[1]), {}).update([_option(name, match[2])])
     return protocol, by_node
 
 
@@ -206,7 +207,7 @@ def command_of(text: str, *, timed: bool) -> tuple[float, Action]:
             f"--command {text!r}: must be a node, a command and its fields as in JSON, such as "
             f"'leader{'@1s' if timed else ''} Propose value=7'"
         ) from None
-    node, at_ms, _ = _node_at("--command", target, "") if timed else (_node(target), 0.0, None)
+    node, at_ms, _ = _node_at("--command", target, "") if timed else (node_of(target), 0.0, None)
     return at_ms, actions.command(node, name, **fields)
 
 

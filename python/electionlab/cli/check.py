@@ -9,7 +9,7 @@ import typer
 
 from electionlab.checker.search import Bounds, Budget, CheckResult, Run, Timing
 from electionlab.checker.search import check as explore
-from electionlab.cli.arguments import command_of, nodes_of, with_node_options
+from electionlab.cli.arguments import command_of, node_of, nodes_of, with_node_options
 from electionlab.cli.options import (
     AsJson,
     NodeOptions,
@@ -29,7 +29,7 @@ from electionlab.cli.output import (
 
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
 _BOUNDS = "epoch elections depth messages copies states seconds"
-_SEARCH = "network initial_leader symmetry drop_stale reduction search exact runs seed"
+_SEARCH = "network symmetry drop_stale reduction search exact runs seed"
 Commands = Annotated[
     list[str] | None,
     typer.Option(
@@ -88,6 +88,12 @@ def check(
             "invariant or property of the protocol. By default, all of its invariants are checked.",
         ),
     ] = None,
+    initial_leader: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NODE", help="Start as if every node had just heard from this leader."
+        ),
+    ] = None,
     option: NodeOptions = None,
     command: Commands = None,
     check_all: Annotated[
@@ -127,6 +133,7 @@ def check(
 
     result = explore(
         chosen, invariant or None, options=options, faults=faults if is_given(_FAULTS) else None,
+        initial_leader=None if initial_leader is None else node_of(initial_leader),
         commands=[command_of(text, timed=False)[1] for text in command or ()],
         bounds=bounds if is_given(f"{_BOUNDS} memory") else None,
         timing=_timing(**time), stop_at_first=not check_all,
