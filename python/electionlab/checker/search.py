@@ -670,7 +670,7 @@ def check(
 
     Without ``bounds``, the check chooses them. It starts with two elections, one copy of each
     message and one crash with a restart. It then allows more elections, a duplicated message and a
-    second crash. It stops at a violation, or after a fixed amount of work that takes about 20
+    second crash. It stops at a violation, or after a fixed amount of work that takes 10 to 20
     seconds. The result is the same on every machine, and printing it shows what was tried.
 
     Args:

@@ -112,7 +112,7 @@ def check(
     the results so far.
 
     If you give no bound such as --epoch or --copies, the check starts with small bounds and widens
-    them for about 20 seconds. If you give no fault either, it tries crashes and a duplicate.
+    them for 10 to 20 seconds. If you give no fault either, it tries crashes and a duplicate.
 
     \b
     Examples:

@@ -46,7 +46,7 @@ def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
         cluster = run.cluster(step)
         for node in state.nodes:
             real = cluster.node(node["node"])
-            assert (real.role, real.leader or 0, real.epoch) == (
+            assert (real.role, real.leader, real.epoch) == (
                 node["role"], node["leader"], node["epoch"],
             )  # fmt: skip
             fields = cluster._node_fields(node["node"])
@@ -252,7 +252,7 @@ def test_a_horizon_that_is_too_short_is_reported() -> None:
 @pytest.mark.parametrize(
     ("timing", "says"),
     [
-        ({"rates": {9: 1.0}}, r"timing.rates=.*nodes are from 1 to 3, each once"),
+        ({"rates": {9: 1.0}}, r"timing.rates=9: must be a node from 1 to 3"),
         ({"rates": {1: 2.0}}, r"timing.rates=.*each rate must be from 0.5 to 1.5"),
         ({"rates": {1: "fast"}}, r"timing.rates=.*each rate must be from 0.5 to 1.5"),
         ({"rates": {1: 1.0000000015}}, r"whole number of nanoseconds on each clock"),

@@ -63,7 +63,7 @@ def test_raft_reaches_two_simultaneous_leaders_in_six_steps() -> None:
 def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
     for node in state.nodes:
         real = cluster.node(node["node"])
-        assert (real.role, real.leader or 0, real.epoch) == (
+        assert (real.role, real.leader, real.epoch) == (
             node["role"], node["leader"], node["epoch"],
         )  # fmt: skip
         fields = cluster._node_fields(node["node"])

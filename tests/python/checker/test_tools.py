@@ -396,7 +396,9 @@ def test_a_run_that_cannot_be_shrunk_is_refused_by_name() -> None:
         el.checker.shrink(cluster)
     with pytest.raises(ValueError, match=r"invariant='peace': .* it breaks nothing"):
         el.checker.shrink(cluster, "peace")
-    with pytest.raises(ValueError, match=r"run=3: must be an electionlab.Cluster or a Trace"):
+    with pytest.raises(
+        ValueError, match=r"run=3: must be an electionlab.Cluster, a Trace or a run"
+    ):
         el.checker.shrink(3)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="record=True"):
         el.checker.shrink(el.Cluster(el.Raft(3), record=False))
@@ -436,7 +438,7 @@ def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
 
 
 def test_a_state_graph_has_the_states_of_the_check() -> None:
-    for protocol, bounds in ((el.LeLann(3), None), (el.Raft(2), ONE_TERM)):
+    for protocol, bounds in ((el.LeLann(3), el.checker.Bounds()), (el.Raft(2), ONE_TERM)):
         result = el.check(protocol, bounds=bounds)
         graph = result.graph(1000)
         assert graph.complete

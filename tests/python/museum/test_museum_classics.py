@@ -120,7 +120,7 @@ def test_partition_handling_decides_whether_the_minority_keeps_its_leader(handli
     if handling == "ignore":
         assert alone.role == "leader"
     else:
-        assert (alone.role, alone.leader) == ("follower", 0)
+        assert (alone.role, alone.leader) == ("follower", None)
     cluster.heal()
     cluster.run_for(1000)
     assert [cluster.node(n).leader for n in (1, 2, 3)] == [1, 1, 1]

@@ -186,7 +186,7 @@ class _Schedule:
         def fails(faults: Sequence[Action], until_ms: float | None = None) -> bool:
             nonlocal left
             on_replay()
-            show_status(f"shrinking a failed run: {left} faults left, replay {next(replays)}")
+            show_status(f"shrinking {left} faults, run {next(replays)}")
             some = dataclasses.replace(self, faults=tuple(faults))
             cluster = some.cluster(trial)
             if until_ms is None:
