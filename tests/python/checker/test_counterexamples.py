@@ -86,7 +86,8 @@ def test_a_run_to_a_leader_shrinks(name: str) -> None:
     runs = [
         el.check(
             protocol, [], sometimes=[somebody_leads], search="walks", runs=10,
-            faults=Budget(crashes=1, duplicates=3), bounds=Bounds(copies=2), **model(kind, protocol),
+            faults=Budget(crashes=1, duplicates=3), bounds=Bounds(copies=2),
+            **model(kind, protocol),
         ).witnesses["somebody_leads"]
         for kind in ("multiset", "duplicating", "until" if name in COUNT_BY_CLOCK else "timing")
     ]  # fmt: skip

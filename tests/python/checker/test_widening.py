@@ -1,4 +1,4 @@
-"""A check without bounds chooses them, ends after a fixed amount of work, and says what it tried."""
+"""A check without bounds chooses them, does a fixed amount of work, and says what it tried."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_a_later_search_finds_a_bug_that_needs_a_duplicate() -> None:
 @pytest.mark.usefixtures("little_work")
 def test_a_check_that_runs_out_of_work_says_what_it_tried() -> None:
     result = el.check(el.RaftLog(3))
-    assert not (result.violated or result.proved or result.exhausted or result.interrupted)
+    assert not any((result.violated, result.proved, result.exhausted, result.interrupted))
     assert result.widened
     assert "work" in result.bounds_hit
     first = result.searches[0]
