@@ -45,6 +45,13 @@ def in_a_folder(
     return tmp_path
 
 
+def write_files(page: Path) -> None:
+    """Writes each block of a page that is marked with a file name to that file."""
+    for block in BLOCK.finditer(page.read_text(encoding="utf-8")):
+        if "." in block["flags"]:
+            Path(block["flags"].strip()).write_text(block["code"], encoding="utf-8")
+
+
 @pytest.mark.parametrize("name", MODULES)
 def test_docstring_examples_pass(name: str, in_a_folder: Path) -> None:
     module = importlib.import_module(name)
@@ -71,6 +78,9 @@ def test_examples_in_the_docs_run_and_print_the_documented_output(
     A block that is marked with a file name is written to that file. A block marked `sh run` is run
     as a command. With --rewrite, an output that differs is replaced.
     """
+    if path.name == "recipes.md":  # its last recipe compiles a file that another page shows
+        write_files(path.with_name("adding_a_protocol.md"))
+    write_files(path)
     text = path.read_text(encoding="utf-8")
     space: dict[str, Any] = {}
     parser = doctest.DocTestParser()
@@ -78,9 +88,7 @@ def test_examples_in_the_docs_run_and_print_the_documented_output(
     outdated = []
     for number, block in enumerate(blocks):
         after = blocks[number + 1] if number + 1 < len(blocks) else None
-        if "." in block["flags"]:
-            Path(block["flags"].strip()).write_text(block["code"], encoding="utf-8")
-        elif block["flags"].strip() == "run":
+        if block["flags"].strip() == "run":
             command = [sys.executable, "-m", *block["code"].split()]
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         if block["kind"] not in ("python", "pycon"):
