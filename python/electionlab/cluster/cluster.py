@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import math
 import os
 import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -15,6 +16,7 @@ from electionlab._util.attributes import refuse_calls, suggest_attributes
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, label_of, ranked
 from electionlab._util.validation import (
+    MAX_MS,
     end_of_span,
     milliseconds,
     truth,
@@ -401,7 +403,7 @@ class Cluster(Interventions, _core.Cluster):
 
     def run_until_leader(
         self,
-        within_ms: float = 60_000.0,
+        within_ms: float | None = None,
         *,
         agreed: bool = False,
         max_events: int = DEFAULT_MAX_EVENTS,
@@ -412,7 +414,8 @@ class Cluster(Interventions, _core.Cluster):
         wait for its successor, use `run_until_new_leader`.
 
         Args:
-            within_ms: The maximum simulated time from now.
+            within_ms: The maximum simulated time from now. By default it is 60 s, or three times
+                the protocol's longest option in ms if that is longer.
             agreed: Also wait until every live node follows that leader and no other node acts as
                 leader.
             max_events: The maximum number of events.
@@ -426,6 +429,7 @@ class Cluster(Interventions, _core.Cluster):
                 service. ``within_ms=0`` asks for the current leader, and never warns.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
+        within_ms = self._default_wait_ms() if within_ms is None else within_ms
         before = self.event_count
         if self._run(end_of_span("within_ms", within_ms, self.now), max_events, stop, None):
             if self.event_count == before and within_ms and self._explain()[0] == "cut_off":
@@ -447,7 +451,7 @@ class Cluster(Interventions, _core.Cluster):
 
     def run_until_new_leader(
         self,
-        within_ms: float = 60_000.0,
+        within_ms: float | None = None,
         *,
         agreed: bool = False,
         max_events: int = DEFAULT_MAX_EVENTS,
@@ -461,7 +465,8 @@ class Cluster(Interventions, _core.Cluster):
         that only resumes from a pause does not count, and neither does ``initial_leader``.
 
         Args:
-            within_ms: The maximum simulated time from now.
+            within_ms: The maximum simulated time from now. By default it is 60 s, or three times
+                the protocol's longest option in ms if that is longer.
             agreed: Also wait until every live node that has a two-way link to the new leader
                 follows it. An isolated old leader may still act then, so the attribute `agreed` may
                 still be False.
@@ -478,6 +483,7 @@ class Cluster(Interventions, _core.Cluster):
             >>> cluster.run_until_new_leader()
             Leader(node=3, epoch=2, at_ms=402...)
         """
+        within_ms = self._default_wait_ms() if within_ms is None else within_ms
         agreed, end = truth("agreed", agreed), end_of_span("within_ms", within_ms, self.now)
         whole_number("max_events", max_events, 0)
         before = self.event_count
@@ -494,6 +500,20 @@ class Cluster(Interventions, _core.Cluster):
         others = [f"node {node}" for node in self._not_following(leader)]
         why = f"it is not followed by {', '.join(others)}" if others else self._explain()[1]
         return NoLeader(f"no agreement on node {leader} within {within}: {why}", self.now)
+
+    def _default_wait_ms(self) -> float:
+        """Returns how long to wait for a leader, so that even a slow protocol can fail over."""
+        options = getattr(self.protocol, "options", None)
+        times = [
+            time
+            for name, value in (
+                options if isinstance(options, Mapping) else vars(self.protocol)
+            ).items()
+            if name.endswith("_ms")
+            for time in (value if isinstance(value, (tuple, list)) else [value])
+            if isinstance(time, (int, float)) and time < math.inf
+        ]
+        return min(max(60_000.0, 3.0 * max(times, default=0)), MAX_MS - self.now)
 
     def _not_following(self, leader: Label) -> list[Label]:
         """Returns the live nodes, services apart, that do not follow ``leader``."""

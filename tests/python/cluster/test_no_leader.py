@@ -191,3 +191,21 @@ def test_the_reason_names_a_witness_with_the_newest_log() -> None:
         cluster = el.Cluster(protocol(3, witnesses=[3], logs=[[1, 1], [1], [1, 1]]), seed=1)
         cluster.crash(1)
         assert "node 3 has the newest log, but is a witness" in reason(cluster)
+
+
+def test_the_default_wait_is_long_enough_for_a_slow_protocol() -> None:
+    cluster = el.Cluster(el.EtcdRecipe(3), seed=3)
+    cluster.crash(cluster.run_until_leader(agreed=True).node)
+    assert not cluster.fork().run_until_leader(60_000)
+    assert cluster.fork().run_until_leader()
+    assert cluster.run_until_new_leader()
+
+
+@pytest.mark.parametrize(("longest_ms", "waits_ms"), [(300, 60_000), (50_000, 150_000)])
+def test_the_default_wait_is_a_minute_or_three_times_the_longest_option(
+    longest_ms: int, waits_ms: int
+) -> None:
+    cluster = el.Cluster(el.Raft(2, election_timeout_ms=(150, longest_ms)), seed=1)
+    cluster.isolate(1)
+    assert f"within {waits_ms} ms" in str(cluster.run_until_new_leader())
+    assert cluster.now == waits_ms
