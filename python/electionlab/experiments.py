@@ -73,6 +73,15 @@ def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[fl
     return at_ms + by_ms
 
 
+def _member(name: str, node: Label, protocol: Any) -> Label:
+    """Validates that the argument ``name`` is one of the protocol's members."""
+    if isinstance(protocol.nodes_as_given, int):
+        return whole_number(name, node, 1, protocol.nodes)
+    if node not in protocol.labels:
+        raise ValueError(f"{name}={node!r}: must be one of the nodes {list(protocol.labels)}")
+    return node
+
+
 def _first_that_may_lead(protocol: Any) -> Label:
     """Returns the first node that ``protocol`` accepts as its initial leader."""
     refusals = []
@@ -165,11 +174,7 @@ class Experiment:
             return None
         if leader == FIRST and FIRST not in protocol.labels:
             return _first_that_may_lead(protocol)
-        if isinstance(protocol.nodes_as_given, int):
-            return whole_number("leader", leader, 1, protocol.nodes)
-        if leader not in protocol.labels:
-            raise ValueError(f"leader={leader!r}: must be one of the nodes {list(protocol.labels)}")
-        return cast("Label", leader)
+        return _member("leader", leader, protocol)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns the experiment's faults and other actions as (time, action) pairs.
@@ -464,8 +469,8 @@ class Watch(Experiment):
     ``detection_ms`` (the time from the crash until the suspicion becomes permanent).
 
     Attributes:
-        watched: The node that is monitored.
-        watcher: The node that monitors it.
+        watched: The node that is monitored. By default, the lowest label other than ``watcher``.
+        watcher: The node that monitors it. By default, the lowest label other than ``watched``.
         warm_up_ms: How long the cluster runs before mistakes are counted.
         observe_ms: How long mistakes are counted, above 0. The crash follows at a uniformly random
             moment of the next heartbeat interval.
@@ -478,14 +483,19 @@ class Watch(Experiment):
         "mistakes", "suspected_ms", "detection_ms", "measured", "censored", "violated",
     )  # fmt: skip
 
-    watched: int = 1
-    watcher: int = 2
+    watched: Label | None = None
+    watcher: Label | None = None
     warm_up_ms: float = 5_000.0
     observe_ms: float = 30_000.0
     horizon_ms: float = 10_000.0
     heartbeat_interval_ms: float | None = None
 
     def _check(self) -> None:
+        for name in ("watched", "watcher"):
+            if (node := getattr(self, name)) is not None:
+                object.__setattr__(self, name, checked_label(name, node))
+        if self.watched is not None and self.watched == self.watcher:
+            raise ValueError(f"watcher={self.watcher!r}: must be a node other than watched")
         milliseconds("warm_up_ms", self.warm_up_ms)
         if milliseconds("observe_ms", self.observe_ms) == 0:
             raise ValueError(f"observe_ms={self.observe_ms!r}: must be above 0")
@@ -494,10 +504,24 @@ class Watch(Experiment):
         """Converts this experiment to the dict that the engine needs to run it on ``protocol``."""
         if not hasattr(protocol, "engine_name"):
             raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's protocols")
-        names = ("watched", "watcher", "warm_up_ms", "observe_ms", "horizon_ms")
+        names = ("warm_up_ms", "observe_ms", "horizon_ms")
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
         own = {name: getattr(self, name) for name in names}
-        return {"watch": {**own, "crash_after_ms": [0.0, interval]}}
+        return {"watch": {**self._ids(protocol), **own, "crash_after_ms": [0.0, interval]}}
+
+    def _ids(self, protocol: Any) -> dict[str, int]:
+        """Returns the engine's ids of the watched node and the watcher."""
+        if protocol.nodes < 2:
+            raise ValueError(f"nodes={protocol.nodes}: must be at least 2 to watch a node")
+        given = {"watched": self.watched, "watcher": self.watcher}
+        free = (node for node in protocol.labels if node not in given.values())
+        return {
+            name: protocol.labels.index(
+                next(free) if node is None else _member(name, node, protocol)
+            )
+            + 1
+            for name, node in given.items()
+        }
 
 
 @explained

@@ -39,9 +39,9 @@ def simulate_failovers(
         cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
         # Restart each client that competes for the lease after a random delay, so that the clients'
         # renewals are not synchronised with the service's periodic check for expired leases.
-        for node in range(1, contenders + 1):
+        for node in cluster.labels[:contenders]:
             cluster.crash(node)
-        for node in range(1, contenders + 1):
+        for node in cluster.labels[:contenders]:
             cluster.run_for(moments.uniform(0, spread_ms))
             cluster.restart(node)
         before = cluster.run_until_leader(600_000, agreed=True)

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from electionlab._util.labels import Label
 from electionlab.cluster.cluster import Cluster
 from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject
 
@@ -61,7 +62,7 @@ def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int
             sum(b[k] - a[k] for k in ("sent", "delivered"))
             for a, b in zip(before["by_node"], after["by_node"], strict=True)
         ]
-        first["leader_share"] = handled[cluster.leader - 1] / sum(handled)
+        first["leader_share"] = handled[cluster.labels.index(cluster.leader)] / sum(handled)
     if not fails_over or cluster.leader is None:
         return Election(**first)
     cluster.run_for(_moment(subject, seed))
@@ -136,7 +137,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
 
 
 def caused(
-    cluster: Cluster, baseline: Cluster, leader: int, crashed_ms: float, elected_ms: float
+    cluster: Cluster, baseline: Cluster, leader: Label, crashed_ms: float, elected_ms: float
 ) -> dict[str, int]:
     """Counts the messages that a leader's crash caused, by kind.
 
@@ -159,7 +160,7 @@ def caused(
 
 
 def _sent(
-    cluster: Cluster, leader: int, begin_ms: float, end_ms: float
+    cluster: Cluster, leader: Label, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
     """Counts the messages sent in (begin_ms, end_ms], except those sent by the old leader.
 
@@ -168,16 +169,17 @@ def _sent(
     """
     trace = cluster.trace
     columns = trace.columns
+    leader_id = trace.labels.index(leader) + 1  # the raw columns hold ids
     ends = [round(moment * 1e6) for moment in (begin_ms, end_ms)]
     first, last = np.searchsorted(columns["time_ns"], ends, side="right")
     kind, node, peer, message = (
         columns[name][first:last] for name in ("kind", "node", "peer", "message_kind")
     )
-    sent = (kind == trace.row_kinds.index("send")) & (node != leader)
-    sent &= (peer != leader) | (node <= cluster.members)
+    sent = (kind == trace.row_kinds.index("send")) & (node != leader_id)
+    sent &= (peer != leader_id) | (node <= cluster.members)
     names = trace.message_kinds
     return Counter(
-        (names[what], bool(to == leader))
+        (names[what], bool(to == leader_id))
         for what, to in zip(message[sent].tolist(), peer[sent].tolist(), strict=True)
     )
 

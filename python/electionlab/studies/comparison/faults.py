@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import dataclasses
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from electionlab import actions, delays
+from electionlab._util.labels import Label
 from electionlab.actions import Action
 from electionlab.model import network
 from electionlab.model.network import Machine
@@ -25,6 +26,7 @@ class FaultContext:
         members: The number of nodes that take part in the election.
         actors: The number of members and services, not counting a resource.
         seed: The seed of the run.
+        labels: The labels of the members and services, if they are not 1, 2, 3 and so on.
     """
 
     timeout_ms: float
@@ -32,6 +34,11 @@ class FaultContext:
     members: int
     actors: int
     seed: int
+    labels: Sequence[Label] = ()
+
+    def label(self, rank: int) -> Label:
+        """Returns the label of the node with this rank, counted from 1."""
+        return self.labels[rank - 1] if self.labels else rank
 
     def stream(self, name: str) -> random.Random:
         """Returns a random generator that depends only on ``name`` and the run's seed."""
@@ -65,6 +72,12 @@ def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
             return left, [actor for actor in range(1, actors + 1) if actor not in left]
 
 
+def _random_partition(draw: random.Random, given: FaultContext) -> Action:
+    return actions.partition(
+        *([given.label(rank) for rank in side] for side in sides(draw, given.actors))
+    )
+
+
 def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action]:
     """Schedules a series of random partitions. Each one heals before the next begins.
 
@@ -79,7 +92,7 @@ def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action
         now += draw.expovariate(1 / ((every - lasts) * t))
         if now >= given.end_ms:
             break
-        found.append(actions.at(now, actions.partition(*sides(draw, given.actors))))
+        found.append(actions.at(now, _random_partition(draw, given)))
         now += t / 2 + draw.expovariate(1 / ((lasts - 0.5) * t))
         found.append(actions.at(min(now, given.end_ms), actions.heal()))
     return found
@@ -127,14 +140,14 @@ def _drift(given: FaultContext) -> dict[str, Any]:
     return {"machine": _DRIFTING, "actions": [*cuts(given), _leader_crashes(given)]}
 
 
-def _within(given: FaultContext, name: str) -> tuple[random.Random, float, int]:
+def _within(given: FaultContext, name: str) -> tuple[random.Random, float, Label]:
     """Picks a random time and target for a fault, in a protocol that elects only once.
 
     Returns the random generator, a time in ms within the election's usual duration, and a member's
-    number.
+    label.
     """
     draw = given.stream(name)
-    return draw, draw.uniform(0, given.timeout_ms), draw.randint(1, given.members)
+    return draw, draw.uniform(0, given.timeout_ms), given.label(draw.randint(1, given.members))
 
 
 def _crash_once(given: FaultContext) -> dict[str, Any]:
@@ -153,7 +166,7 @@ def _cut_once(given: FaultContext) -> dict[str, Any]:
     draw, at_ms, _ = _within(given, "cut")
     if given.actors == 1:
         return {}
-    split = actions.partition(*sides(draw, given.actors))
+    split = _random_partition(draw, given)
     healed = actions.at(at_ms + 2 * given.timeout_ms, actions.heal())
     return {"actions": [actions.at(at_ms, split), healed]}
 

@@ -23,7 +23,7 @@ from electionlab.studies.comparison.costs import (
 from electionlab.studies.comparison.faults import FAULTS, FaultContext, hour
 from electionlab.studies.comparison.measurement import Estimate, Measurement, mean, quantile
 from electionlab.studies.comparison.selection import ending, ending_estimates, estimates_of, trial
-from electionlab.studies.comparison.settings import Subject, actors_of
+from electionlab.studies.comparison.settings import Subject, actors_of, labels_of
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.run import for_each_seed
 
@@ -162,8 +162,9 @@ class ProtocolBenchmark:
     def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
         """Returns a function that builds the `FaultContext` for a run's seed."""
         plan = self._plan
-        actors = actors_of(self.subject.make(plan.nodes, plan.seed))
-        return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed)
+        protocol = self.subject.make(plan.nodes, plan.seed)
+        actors, labels = actors_of(protocol), labels_of(protocol)
+        return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed, labels)
 
     def _under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int

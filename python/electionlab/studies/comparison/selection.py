@@ -27,7 +27,13 @@ from electionlab.studies.comparison.measurement import (
     quantile,
     share,
 )
-from electionlab.studies.comparison.settings import DELAY_MS, TIMEOUT_MS, Subject, actors_of
+from electionlab.studies.comparison.settings import (
+    DELAY_MS,
+    TIMEOUT_MS,
+    Subject,
+    actors_of,
+    labels_of,
+)
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.run import for_each_seed
 
@@ -91,7 +97,7 @@ def trial(
     recovered = cluster.now - end_ms if found else math.nan
     led = [0] * protocol.nodes
     for failover in metrics["failovers"]:
-        led[failover["leader"] - 1] += 1
+        led[cluster.labels.index(failover["leader"])] += 1
     elapsed_ms = metrics["elapsed_ms"]
     return {
         "two_share": metrics["split_brain_ms"] / elapsed_ms,
@@ -172,7 +178,7 @@ def ending(
     """
     protocol = subject.make(nodes, seed)
     end_ms = 4 * election_ms
-    given = FaultContext(election_ms, end_ms, nodes, actors_of(protocol), seed)
+    given = FaultContext(election_ms, end_ms, nodes, actors_of(protocol), seed, labels_of(protocol))
     cluster = faulty_cluster(protocol, FAULTS[fault].once(given), subject.network, seed)
     cluster.run(until=end_ms)
     end_faults(cluster)
@@ -350,13 +356,13 @@ def _faults_by_name(
         raise ValueError(
             f"faults={faults!r}: must be names of electionlab.studies.FAULTS, or a dict"
         )
-    actors = actors_of(protocol)
+    actors, labels = actors_of(protocol), labels_of(protocol)
     chosen: dict[str, FaultArguments] = {}
     for name in faults:
         if name not in FAULTS:
             raise no_such("faults", name, FAULTS)
         chosen[name] = lambda seed, during=FAULTS[name].during: during(  # type: ignore[misc]
-            FaultContext(timeout_ms, end_ms, protocol.nodes, actors, seed)
+            FaultContext(timeout_ms, end_ms, protocol.nodes, actors, seed, labels)
         )
     return chosen
 

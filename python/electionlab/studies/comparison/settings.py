@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.labels import Label
 from electionlab._util.validation import above_zero
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
@@ -146,11 +147,16 @@ class Subject:
         return Network(one_way_delay_ms=DELAY_MS, fifo=True if self.name in _FIFO else None)
 
 
+def labels_of(protocol: Protocol | UserProtocol) -> Sequence[Label]:
+    """Returns the labels of the members and services in a protocol's cluster."""
+    return Cluster(protocol, seed=0, record=False).labels
+
+
 def actors_of(protocol: Protocol | UserProtocol) -> int:
     """Counts the members and services (such as a lock server) in a protocol's cluster.
 
     The resource that leaders write to is not counted.
     """
     cluster = Cluster(protocol, seed=0, record=False)
-    kinds = [cluster.node(actor).kind for actor in range(protocol.nodes + 1, cluster.actors + 1)]
+    kinds = [cluster.node(actor).kind for actor in cluster.labels[protocol.nodes :]]
     return protocol.nodes + sum(kind != "resource" for kind in kinds)

@@ -1,0 +1,76 @@
+"""Labels change no measurement of a sweep or a comparison."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import matplotlib.figure
+import numpy as np
+import pytest
+
+import electionlab as el
+from electionlab import experiments
+from electionlab.sweeps.failover import simulate_failovers
+
+pytestmark = pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, 3]], ids=str)
+
+
+@pytest.mark.parametrize(
+    ("kind", "nodes"),
+    [
+        (experiments.leader_crash, {"leader": 1}),
+        (experiments.pause, {"leader": 2}),
+        (experiments.partition, {"leader": 3}),
+        (experiments.rolling_restart, {"leader": 1}),
+        (experiments.watch, {}),
+        (experiments.watch, {"watched": 2}),
+        (experiments.watch, {"watched": 1, "watcher": 3}),
+    ],
+)
+def test_an_experiment_takes_labels(labels: Any, kind: Any, nodes: dict[str, int]) -> None:
+    cls: Any = el.HeartbeatElection if kind is experiments.watch else el.Raft
+    named = {name: sorted(labels)[rank - 1] for name, rank in nodes.items()}
+    ours, numbered = (
+        el.sweep(p, experiment=e, trials=2, seed=1, threads=1, common_random_numbers=True)
+        for p, e in ((cls(labels), kind(**named)), (cls(3), kind(**nodes)))
+    )
+    for name in ours.measures:
+        np.testing.assert_array_equal(ours.column(name), numbered.column(name), name)
+
+
+def test_watch_needs_two_different_members(labels: Any) -> None:
+    with pytest.raises(ValueError, match="watched=1: must be one of the nodes"):
+        el.sweep(el.Raft(labels), experiment=experiments.watch(watched=1), trials=1)
+    with pytest.raises(ValueError, match="must be a node other than watched"):
+        experiments.watch(watched=labels[0], watcher=labels[0])
+
+
+def test_simulated_failovers_do_not_depend_on_labels(labels: Any) -> None:
+    ours, numbered = (
+        simulate_failovers(el.Lease(nodes), 500, 100, 1, 2, contenders=3)[0]
+        for nodes in (labels, 3)
+    )
+    assert len(ours) == 2
+    np.testing.assert_array_equal(ours, numbered)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cls", [el.Raft, el.Lease, el.ChangRoberts])
+def test_a_comparison_does_not_depend_on_labels(labels: Any, cls: Any) -> None:
+    protocol = cls(labels)
+    ours, numbered = (
+        el.compare(p, trials=3, runs=2, hours=1, threads=1).measurements
+        for p in (protocol, protocol.numbered())
+    )
+    np.testing.assert_array_equal([one.value for one in ours], [one.value for one in numbered])
+
+
+@pytest.mark.slow
+def test_plots_of_a_sweep_accept_labels(labels: Any) -> None:
+    over = {"experiment.leader": labels, "election_timeout_ms": [(150, 300), (200, 400)]}
+    result = el.sweep(el.Raft(labels), over, experiment=experiments.leader_crash(), trials=5)
+    ecdf, lines, heatmap = matplotlib.figure.Figure().subplots(3)
+    result.plot_ecdf("agreed_ms", ax=ecdf)
+    result.plot_lines("experiment.leader", "agreed_ms", ax=lines)
+    result.plot_heatmap("experiment.leader", "election_timeout_ms", "agreed_ms", ax=heatmap)
+    assert {tick.get_text() for tick in heatmap.get_xticklabels()} == set(map(str, labels))
