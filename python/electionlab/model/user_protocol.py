@@ -266,6 +266,8 @@ class NodeContext:
             if about is not None:
                 raise ValueError(f"about={about!r}: {name!r} is not in the class's peer_timers")
             return number, 0
+        if about is None:
+            raise ValueError(f"about=None: must be a peer, because {name!r} is in peer_timers")
         peer = self._protocol._node_table.id_of("about", about)
         if self._protocol._node_table.labels[peer] == self.node:
             raise ValueError(f"about={about!r}: must be an actor other than this node")
@@ -301,14 +303,14 @@ class _NodeTable:
         self.members = ranked(self.given)
         #: The label of each id. The id 0 means "no node".
         self.labels: tuple[Any, ...] = (None, *ranked(self.given, names))
-        self._ids = {label: id for id, label in enumerate(self.labels) if id > 0}
-        self._ids |= {name: id for id, name in enumerate(names, len(self.members) + 1)}
+        self.ids = {label: id for id, label in enumerate(self.labels) if id > 0}
+        self.ids |= {name: id for id, name in enumerate(names, len(self.members) + 1)}
 
     def id_of(self, name: str, label: Any, *, member: bool = False) -> int:
         """Returns a node's id. An error names the argument ``name``."""
         last = len(self.members) if member else len(self.labels) - 1
         is_label = isinstance(label, str) or type(label) is int
-        found = self._ids.get(label if is_label else checked_label(name, label), 0)
+        found = self.ids.get(label if is_label else checked_label(name, label), 0)
         if 0 < found <= last:
             return found
         if isinstance(self.given, int):
@@ -590,13 +592,12 @@ class UserProtocol:
             raise ValueError(
                 f"role={role!r}: view must return follower, candidate, leader or service"
             )
+        # This runs after every event, so a plain label is looked up without a call.
+        followed = nodes.ids.get(leader, 0) if type(leader) in (int, str) else 0
         # Many authors write 0 for "nobody", which is unambiguous unless 0 is a label.
-        follows = leader is not None and (leader != 0 or 0 in nodes.members)
-        return (
-            _ROLES[role],
-            nodes.id_of("view's leader", leader, member=True) if follows else 0,
-            whole_number("view's epoch", epoch, 0, 2**62),
-        )
+        if not 0 < followed <= members and leader is not None and (leader != 0 or 0 in nodes.ids):
+            followed = nodes.id_of("view's leader", leader, member=True)
+        return _ROLES[role], followed, whole_number("view's epoch", epoch, 0, 2**62)
 
     def __repr__(self) -> str:
         """Shows the constructor's arguments that are kept as attributes and are not defaults."""
