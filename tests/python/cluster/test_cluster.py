@@ -43,7 +43,7 @@ def test_step_returns_one_event_with_named_fields() -> None:
             assert event.message_kind in cluster.trace.message_kinds
             assert f"message_kind='{event.message_kind}'" in repr(event)
         else:
-            assert (event.message, event.message_kind, event.peer) == (-1, "", 0)
+            assert (event.message, event.message_kind, event.peer) == (-1, "", None)
         assert (event.timer != "") == (event.kind == "timer")
         assert (event.reason, event.action) == ("", "")
         assert event.role in ("follower", "candidate", "leader")

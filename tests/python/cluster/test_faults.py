@@ -432,7 +432,7 @@ def test_targets_can_be_named_by_role() -> None:
         cluster.crash(node)
     with pytest.warns(el.types.UsageWarning):
         event = cluster.crash("leader")
-    assert event.node == 0
+    assert event.node is None
     assert cluster.fault_report["actions"]["crash"]["asked"] == 5
     assert took(cluster, "crash") == 4
 

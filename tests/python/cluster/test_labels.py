@@ -78,7 +78,8 @@ def test_the_list_is_the_order_of_a_ring(name: str) -> None:
     cluster = el.Cluster(PROTOCOLS[name](order), seed=1)
     assert cluster.run_until_leader(agreed=True)
     assert cluster.protocol.topology.order == tuple(order)
-    sent = cluster.trace.messages()
+    # The leader of Ring also sends heartbeats, which go straight to every node.
+    sent = cluster.trace.messages("Election") if name == "ring" else cluster.trace.messages()
     clockwise = set(zip(order, [*order[1:], order[0]], strict=True))
     links = set(zip(sent.sender, sent.receiver, strict=True))
     assert clockwise <= links <= clockwise | {(b, a) for a, b in clockwise}

@@ -327,13 +327,13 @@ MISTAKES: list[tuple[Callable[[el.Cluster], Any], str]] = [
     (lambda c: c.set_timer(1, "x", 5), r"set_timer.timer='x': must be one of 'election'"),
     (lambda c: c.set_state(1), r"set_state=nothing: needs a field"),
     (lambda c: c.set_state(1, vote=2), r"set_state.vote"),
-    (lambda c: c.set_state(1, voted_for=9), r"voted_for=9: must be a whole number from 0 to 3"),
+    (lambda c: c.set_state(1, voted_for=9), r"voted_for=9: must be a node from 1 to 3"),
     (lambda c: c.start(1), r"node=1: has already started"),
     (lambda c: c.isolate([]), r"node=\[\]: must be a node or a group"),
     (lambda c: c.command(1, "TransferLeadership"), r"TransferLeadership.to=None: must be given"),
     (
         lambda c: c.command(1, "TransferLeadership", to=4),
-        r"to=4: must be a whole number from 1 to 3",
+        r"to=4: must be a node from 1 to 3",
     ),
 ]
 

@@ -30,7 +30,7 @@ class PythonBully(el.UserProtocol):
         return "leader" if leads else "follower", ctx.memory["leader"], 0
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
-        if ctx.initial_leader == 0:
+        if ctx.initial_leader is None:
             self.hold_election(ctx, 0)
         elif ctx.initial_leader == ctx.node:
             ctx.memory["leader"] = ctx.node
@@ -125,7 +125,7 @@ class PythonRaft(el.UserProtocol):
         ctx.set_timer("election", 150, 300)
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
-        if ctx.initial_leader:
+        if ctx.initial_leader is not None:
             ctx.disk.update(current_term=1, voted_for=ctx.initial_leader)
             ctx.memory["leader"] = ctx.initial_leader
             ctx.persist()

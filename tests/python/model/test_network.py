@@ -39,8 +39,8 @@ def test_bad_links_and_networks_are_refused(kind: Any, values: dict[str, Any], s
     ("links", "says"),
     [
         ({(1, 1): el.Link()}, "two different nodes"),
-        ({(0, 1): el.Link()}, "sender=0: must be a whole number from 1"),
-        ({(1, True): el.Link()}, "receiver=True: must be a whole number"),
+        ({(0.5, 1): el.Link()}, "sender=0.5: must be a node's label"),
+        ({(1, True): el.Link()}, "receiver=True: must be a node's label"),
         ({(1, 2, 3): el.Link()}, "sender, receiver"),
         ({1: el.Link()}, r"links=\{1: .*sender, receiver"),
         ({(1, 2): 0.5}, r"links=\{\(1, 2\): 0.5\}"),
@@ -50,6 +50,13 @@ def test_bad_links_and_networks_are_refused(kind: Any, values: dict[str, Any], s
 def test_bad_link_overrides_are_refused(links: Any, says: str) -> None:
     with pytest.raises(ValueError, match=says):
         el.Network(links=links)
+
+
+def test_a_link_override_must_name_nodes_of_the_cluster() -> None:
+    network = el.Network(links={(0, 1): el.Link()})
+    el.Cluster(el.Raft([0, 1, 2]), network=network)
+    with pytest.raises(ValueError, match="=0: must be a node from 1 to 3"):
+        el.Cluster(el.Raft(3), network=network)
 
 
 @pytest.mark.parametrize(

@@ -157,7 +157,7 @@ def test_loading_a_trace_of_a_python_protocol_requires_that_protocol(
 ) -> None:
     cluster = settled(PythonBully(3))
     cluster.trace.save(tmp_path / "run.jsonl")
-    with pytest.raises(el.types.TraceError, match="'pythonbully' written in Python with 3 nodes"):
+    with pytest.raises(el.types.TraceError, match="'pythonbully' written in Python with nodes=3"):
         el.Cluster.load(tmp_path / "run.jsonl", protocol=protocol)
 
 
@@ -248,7 +248,7 @@ class Watching(el.UserProtocol):
     def on_message(
         self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
     ) -> None:
-        assert ctx.about == 0
+        assert ctx.about is None
         ctx.memory["suspected"] = [n for n in ctx.memory["suspected"] if n != sender]
         ctx.cancel_timer("suspect", about=sender)
         ctx.set_timer("suspect", 50, 60, about=sender)
@@ -305,12 +305,12 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("call", "says"),
     [
-        (lambda ctx: ctx.set_timer("suspect", 5), "about=0: must be a whole number from 1 to 3"),
-        (lambda ctx: ctx.set_timer("suspect", 5, about=4), "about=4: must be a whole number"),
+        (lambda ctx: ctx.set_timer("suspect", 5), "about=None: must be a peer, because 'suspect'"),
+        (lambda ctx: ctx.set_timer("suspect", 5, about=4), "about=4: must be a node from 1 to 3"),
         (lambda ctx: ctx.set_timer("suspect", 5, about=1), "about=1: must be an actor other than"),
         (lambda ctx: ctx.set_timer("beat", 5, about=2), "about=2: 'beat' is not in the class's"),
         (lambda ctx: ctx.cancel_timer("beat", about=2), "about=2: 'beat' is not in the class's"),
-        (lambda ctx: ctx.cancel_timer("suspect"), "about=0: must be a whole number from 1 to 3"),
+        (lambda ctx: ctx.cancel_timer("suspect"), "about=None: must be a peer, because 'suspect'"),
     ],
 )
 def test_a_timer_with_a_missing_or_wrong_peer_is_refused(call: Any, says: str) -> None:
@@ -662,7 +662,7 @@ def test_an_observers_exception_is_raised_after_the_event_completes() -> None:
 
 
 BAD: dict[str, tuple[Callable[[el.protocols.NodeContext], Any], str]] = {
-    "nobody": (lambda ctx: ctx.send(9, "Ping"), "to=9: must be a whole number from 1 to 3"),
+    "nobody": (lambda ctx: ctx.send(9, "Ping"), "to=9: must be a node from 1 to 3"),
     "zero": (lambda ctx: ctx.send(0, "Ping"), "to=0: must"),
     "negative": (lambda ctx: ctx.send(-1, "Ping"), "to=-1: must"),
     "itself": (lambda ctx: ctx.send(ctx.node, "Ping"), "to=2: must be an actor other than"),
@@ -725,7 +725,7 @@ def showing(answer: Any) -> el.UserProtocol:
         (("down", 0, 0), "role='down'"),
         (("paused", 0, 0), "role='paused'"),
         ((3, 0, 0), "role=3"),
-        (("follower", 4, 0), "view's leader=4: must be a whole number from 0 to 3"),
+        (("follower", 4, 0), "view's leader=4: must be a node from 1 to 3"),
         (("follower", -1, 0), "view's leader=-1"),
         (("follower", 1.5, 0), "view's leader=1.5"),
         (("follower", "1", 0), "view's leader='1'"),
@@ -745,7 +745,7 @@ def test_bad_views_are_named(answer: Any, says: str) -> None:
 
 def test_a_view_may_give_none_as_the_leader() -> None:
     cluster = el.Cluster(showing(("follower", None, 0)), seed=1)
-    assert cluster.step().leader == 0  # type: ignore[union-attr]
+    assert cluster.step().leader is None  # type: ignore[union-attr]
 
 
 def test_a_protocol_without_a_view_method_raises_not_implemented_error() -> None:

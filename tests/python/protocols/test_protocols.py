@@ -99,7 +99,7 @@ def test_rings_of_ids_take_an_order_and_initiators(protocol: Any) -> None:
     hops = {(row["node"], row["peer"]) for row in rows(cluster.trace, kind="send")}
     assert hops == {(3, 1), (1, 4), (4, 2), (2, 3)}
     for options, said in [
-        ({"order": [1, 2, 3]}, r"order=\[1, 2, 3\]: must contain every node from 1 to 4"),
+        ({"order": [1, 2, 3]}, r"order=\[1, 2, 3\]: must contain each of the 4 nodes"),
         (
             {"order": [1, 2, 3, 3]},
             r"order=\[1, 2, 3, 3\]: must contain each node once, but has 3 twice",
