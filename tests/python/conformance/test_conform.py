@@ -349,3 +349,39 @@ def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
     for text in (page.read_text(encoding="utf-8"), picture.read_text(encoding="utf-8")):
         assert "<evil>" not in text
         assert "\x1b" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("labels", [["carol", "alice", "dave", "bob"], [7, -2, 9, 0]])
+def test_labels_change_only_the_names_in_a_verdict(labels: list[Any], judge: Judge) -> None:
+    def lines(nodes: list[Any]) -> list[str]:
+        third, first, fourth, second = nodes
+        protocol = el.RaftLog(nodes, voters=[third, first, second], terms=[3, 1, 0, 2])
+        cluster = el.Cluster(protocol, seed=1)
+        cluster.run_until_leader(agreed=True)
+        cluster.add_member(fourth)
+        cluster.run_for(100)
+        cluster.crash("leader")
+        cluster.run_for(600)
+        return list(cluster.trace.file_lines())
+
+    verdict = judge(lines(labels))
+    assert verdict.verdict == "valid"
+    assert str(verdict) == str(judge(lines([3, 1, 4, 2])))
+
+
+@pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, -3]])
+def test_a_double_vote_is_found_among_labels(labels: list[Any], judge: Judge) -> None:
+    leader, voter, other = labels
+    cluster = el.Cluster(el.Raft(labels), seed=1, initial_leader=leader)
+    cluster.run_for(100)
+    assert el.conform(cluster.trace).verdict == "valid"
+    header, *rows = map(json.loads, list(cluster.trace.file_lines())[:-1])
+    header["rows"] += 1
+    vote = {key: rows[-1][key] for key in ("step", "time_ns")} | {
+        "kind": "note", "node": voter, "epoch": 1, "note": "grants_vote",
+        "fields": {"candidate": other, "term": 1},
+    }  # fmt: skip
+    verdict = judge([json.dumps(row) for row in (header, *rows, vote)])
+    assert verdict.rule == "one_vote_per_term"
+    assert f"server {voter}" in str(verdict).lower()

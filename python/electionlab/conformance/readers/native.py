@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
+from electionlab._util.labels import checked_label, ranked, read_nodes
 from electionlab._util.validation import whole_number
 from electionlab.conformance.record import NOBODY, Disk, Log, Message, RaftEvent, Record, number
 from electionlab.conformance.rules import RULES
@@ -48,6 +49,7 @@ _NOTES = {
 }
 _CHANGE = re.compile("AddVoter|AddLearner|RemoveMember|ChangeVoters")
 _ROLES = ("follower", "candidate", "leader")
+_MAX_NODES = 10_240
 
 
 def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
@@ -95,8 +97,12 @@ def _initial_record(header: dict[str, Any]) -> Record:
     if header.get("version") != VERSION:
         raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
     name = header["protocol"]["name"].removesuffix("_with_workload")
-    nodes = whole_number("nodes", header["protocol"]["nodes"], 1, 10_240)
-    record = Record("electionlab", [], [str(node) for node in range(1, nodes + 1)])
+    count = whole_number("nodes", header["protocol"]["nodes"], 1, _MAX_NODES)
+    config = header.get("config", {})
+    nodes = read_nodes(config.get("labels") or count, _MAX_NODES)
+    record = Record("electionlab", [], [str(node) for node in ranked(nodes)])
+    if len(record.servers) != count:
+        raise ValueError(f"nodes={count}: must be the number of labels, {len(record.servers)}")
     observed = header.get("observed")
     if observed and name in ("etcd", "hashicorp", "raft") and not observed["services"]:
         record.replayable, record.gap = False, (1, "says that the run was observed from outside")
@@ -105,9 +111,12 @@ def _initial_record(header: dict[str, Any]) -> Record:
         raise ValueError(f"this is a trace of {name!r}; it must be one of 'raft' or 'raft_log'")
     given = header["protocol"].get("options", {})
     used = ("logs", "terms", "allow_impossible", "voters", "non_voters", "quorum")
-    options = make_protocol(name, nodes, {key: given[key] for key in used if key in given}).options
-    learners = set(map(str, options["non_voters"]))
-    voters = [s for s in map(str, options.get("voters") or record.servers) if s not in learners]
+    protocol = make_protocol(name, nodes, {key: given[key] for key in used if key in given})
+    # These options name each server by its place in ``record.servers``, counted from 1.
+    options = protocol.numbered().options
+    learners = {record.servers[node - 1] for node in options["non_voters"]}
+    members = [record.servers[node - 1] for node in options.get("voters", ())] or record.servers
+    voters = [server for server in members if server not in learners]
     record.voters, record.fixed = (tuple(voters), ()), name == "raft"
     if "unsafe" not in options["quorum"]:
         record.quorum = options["quorum"]
@@ -118,8 +127,10 @@ def _initial_record(header: dict[str, Any]) -> Record:
             log = log.extended(log.last + 1, term)
         term = options["terms"][place] if options["terms"] else highest
         record.disks[server] = Disk(term, NOBODY, log)
-    if leader := header.get("config", {}).get("initial_leader"):
-        record.leader = str(whole_number("initial_leader", leader, 1, nodes))
+    if (leader := config.get("initial_leader")) is not None:
+        if checked_label("initial_leader", leader) not in protocol.labels:
+            raise ValueError(f"initial_leader={leader!r}: must be one of the nodes")
+        record.leader = str(leader)
         record.commit = int(not record.fixed and not options["logs"])
         term = 1 + max(disk.term for disk in record.disks.values())
         for server in {*voters, *learners}:
@@ -131,6 +142,7 @@ def _initial_record(header: dict[str, Any]) -> Record:
 class _Reader:
     def __init__(self, header: dict[str, Any]) -> None:
         self.record = _initial_record(header)
+        self._has_labels = bool(header.get("config", {}).get("labels"))
         setup = json.dumps(header)
         if re.search(r'"action": "(set_state|send)"', setup):
             self.record.doubt = 1, "states or messages in this run were made by hand"
@@ -159,6 +171,12 @@ class _Reader:
         self.record.gap = self.record.gap or (line, what)
         self.record.replayable &= what != "lacks a field"
 
+    def _server(self, fields: dict[str, Any], name: str) -> str:
+        """Returns the server that the field ``name`` names, or `NOBODY` if the field is absent."""
+        if fields.get(name) is None:
+            return NOBODY
+        return str(checked_label(name, fields[name]) if self._has_labels else number(fields, name))
+
     def add(self, line: int, row: dict[str, Any]) -> None:
         kind, step, time = row.get("kind"), number(row, "step"), row.get("time_ns")
         if kind is None or step is None or type(time) is not int:
@@ -168,7 +186,7 @@ class _Reader:
             if step - self._step not in (0, 1) or time < self._time:
                 self._gap(line, "does not directly follow the row before it")
             self._step, self._time = step, time
-        e = RaftEvent(line, str(number(row, "node")), time=time)
+        e = RaftEvent(line, self._server(row, "node"), time=time)
         if e.server not in self._writes:
             if "node" not in row and kind in ("send", "deliver", "view", "note", "write"):
                 self._gap(line)
@@ -231,8 +249,9 @@ class _Reader:
         if row.get("note") not in _NOTES:
             return False
         what, field = _NOTES[row["note"]]
-        value = number(row.get("fields", {}), field)
-        if value is None:
+        fields = row.get("fields", {})
+        value: Any = (self._server if what == "vote" else number)(fields, field)
+        if value in (None, NOBODY):
             self._gap(e.line)
             return False
         after = row if what in ("last", "change") else self._delivered.get(e.server, {})
@@ -245,7 +264,7 @@ class _Reader:
             if what == "leader":
                 self._won.add(e.server)
         elif what == "vote":
-            e.vote = str(value)
+            e.vote = value
         elif what in ("last", "commit"):
             setattr(e, what, value)
         elif what == "change":
@@ -261,7 +280,7 @@ class _Reader:
         kind, fields = _KINDS.get(row.get("message_kind", "")), row.get("fields", {})
         if kind is None and "message_kind" in row:
             return False
-        peer, term = str(row.get("peer")), number(fields, "term")
+        peer, term = str(row.get("peer", NOBODY)), number(fields, "term")
         if kind is None or term is None or peer not in self._writes:
             self._gap(e.line)
             return False
