@@ -90,6 +90,9 @@ def protocols_stub(module: ModuleType) -> str:
         "from os import PathLike",
         "from typing import Any, ClassVar",
         "",
+        "from typing_extensions import Self",
+        "",
+        "from electionlab._util.labels import Label, NodesArgument",
         "from electionlab.model.network import Resource",
         "from electionlab.model.quorums import Quorum",
         "from electionlab.model.topology import Topology",
@@ -105,12 +108,17 @@ def protocols_stub(module: ModuleType) -> str:
         "    about: ClassVar[dict[str, Any]]",
         "    library: ClassVar[str]",
         "    nodes: int",
+        "    nodes_as_given: int | list[Label]",
         "    options: dict[str, Any]",
-        "    def __init__(self, nodes: int, **options: Any) -> None: ...",
+        "    def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...",
         "    def __eq__(self, other: object) -> bool: ...",
         "    __hash__: ClassVar[None]  # type: ignore[assignment]",
         "    @property",
+        "    def labels(self) -> Sequence[Label]: ...",
+        "    @property",
         "    def topology(self) -> Topology: ...",
+        "    def replace(self, **changes: Any) -> Self: ...",
+        "    def numbered(self) -> Self: ...",
         "    def with_workload(self, resource: Resource) -> Protocol: ...",
         "",
         "OptionsByNode = Mapping[Any, Mapping[str, Any]]",
@@ -118,7 +126,7 @@ def protocols_stub(module: ModuleType) -> str:
         "def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...",
         "def epoch_word(protocol: str) -> str: ...",
         "def make_protocol(",
-        "    name: str, nodes: int, options: dict[str, Any] | None = None",
+        "    name: str, nodes: NodesArgument, options: dict[str, Any] | None = None",
         ") -> Protocol: ...",
         "def load_protocol(path: str | PathLike[str]) -> type[Protocol]: ...",
         "def loaded_class(build: str, library: str) -> type[Protocol]: ...",
@@ -128,7 +136,12 @@ def protocols_stub(module: ModuleType) -> str:
             f'"""{module._class_doc(cls.about)}\n"""', "    ", lambda line: bool(line.strip())
         )
         lines += ["", f"class {cls.__name__}(Protocol):", doc, ""]
-        lines += ["    def __init__(", "        self,", "        nodes: int,", "        *,"]
+        lines += [
+            "    def __init__(",
+            "        self,",
+            "        nodes: NodesArgument,",
+            "        *,",
+        ]
         for option in cls.about["options"]:
             default = option["default"]
             shown = repr(tuple(default) if isinstance(default, list) else default)

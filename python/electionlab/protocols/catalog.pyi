@@ -3,6 +3,9 @@ from collections.abc import Collection, Mapping, Sequence
 from os import PathLike
 from typing import Any, ClassVar
 
+from typing_extensions import Self
+
+from electionlab._util.labels import Label, NodesArgument
 from electionlab.model.network import Resource
 from electionlab.model.quorums import Quorum
 from electionlab.model.topology import Topology
@@ -18,12 +21,17 @@ class Protocol:
     about: ClassVar[dict[str, Any]]
     library: ClassVar[str]
     nodes: int
+    nodes_as_given: int | list[Label]
     options: dict[str, Any]
-    def __init__(self, nodes: int, **options: Any) -> None: ...
+    def __init__(self, nodes: NodesArgument, **options: Any) -> None: ...
     def __eq__(self, other: object) -> bool: ...
     __hash__: ClassVar[None]  # type: ignore[assignment]
     @property
+    def labels(self) -> Sequence[Label]: ...
+    @property
     def topology(self) -> Topology: ...
+    def replace(self, **changes: Any) -> Self: ...
+    def numbered(self) -> Self: ...
     def with_workload(self, resource: Resource) -> Protocol: ...
 
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
@@ -31,7 +39,7 @@ def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...
 def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...
 def epoch_word(protocol: str) -> str: ...
 def make_protocol(
-    name: str, nodes: int, options: dict[str, Any] | None = None
+    name: str, nodes: NodesArgument, options: dict[str, Any] | None = None
 ) -> Protocol: ...
 def load_protocol(path: str | PathLike[str]) -> type[Protocol]: ...
 def loaded_class(build: str, library: str) -> type[Protocol]: ...
@@ -53,7 +61,7 @@ class Raft(Protocol):
         timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], starting with node 1. By default, all logs are empty. Default ().
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the order of `nodes`. By default, all logs are empty. Default ().
         terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
         allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
         pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
@@ -83,7 +91,7 @@ class Raft(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         election_timeout_ms: float | tuple[float, float] = (150.0, 300.0),
         heartbeat_interval_ms: float = 50.0,
@@ -140,7 +148,7 @@ class Bully(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         answer_timeout_ms: float = 50.0,
         coordinator_timeout_ms: float = 150.0,
@@ -177,7 +185,7 @@ class Ring(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         ack_timeout_ms: float = 40.0,
@@ -211,7 +219,7 @@ class LeLann(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -242,7 +250,7 @@ class ChangRoberts(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -273,7 +281,7 @@ class Franklin(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -305,7 +313,7 @@ class Peterson(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -337,7 +345,7 @@ class HirschbergSinclair(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -369,7 +377,7 @@ class ItaiRodeh(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         order: Sequence[Any] = (),
         initiators: Sequence[Any] = (),
@@ -405,7 +413,7 @@ class FloodMax(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         variant: str = 'plain',
         topology: str = 'ring',
@@ -446,7 +454,7 @@ class ZkRecipe(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         session_timeout_ms: float = 300.0,
         tick_ms: float = 50.0,
@@ -489,7 +497,7 @@ class ZkLock(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         session_timeout_ms: float = 300.0,
         tick_ms: float = 50.0,
@@ -534,7 +542,7 @@ class Zab(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         tick_time_ms: float = 40.0,
         init_limit: int = 10,
@@ -573,7 +581,7 @@ class GarciaMolina(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         answer_timeout_ms: float = 50.0,
         check_interval_ms: float = 50.0,
@@ -606,7 +614,7 @@ class Invitation(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         check_interval_ms: float = 50.0,
         answer_timeout_ms: float = 30.0,
@@ -642,7 +650,7 @@ class Lease(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         lease_ttl_ms: float = 150.0,
         renew_interval_ms: float = 50.0,
@@ -681,7 +689,7 @@ class KubernetesLease(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         lease_duration_ms: float = 15000.0,
         renew_deadline_ms: float = 10000.0,
@@ -722,7 +730,7 @@ class EtcdRecipe(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         session_ttl_ms: float = 60000.0,
         count_from: str = 'receiving',
@@ -765,7 +773,7 @@ class Paxos(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         proposers: Sequence[Any] = (),
         propose_after_ms: float | tuple[float, float] = (0.0, 100.0),
@@ -804,7 +812,7 @@ class MultiPaxos(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         failure_timeout_ms: float | tuple[float, float] = (150.0, 300.0),
         heartbeat_interval_ms: float = 50.0,
@@ -838,7 +846,7 @@ class Viewstamped(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         heartbeat_interval_ms: float = 50.0,
         primary_timeout_ms: float = 200.0,
@@ -864,7 +872,7 @@ class RaftLog(Protocol):
         timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], starting with node 1. By default, all logs are empty. Default ().
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the order of `nodes`. By default, all logs are empty. Default ().
         terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
         allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
         pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
@@ -900,7 +908,7 @@ class RaftLog(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         election_timeout_ms: float | tuple[float, float] = (150.0, 300.0),
         heartbeat_interval_ms: float = 50.0,
@@ -969,7 +977,7 @@ class HeartbeatElection(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         detector: str = 'fixed',
         heartbeat_interval_ms: float = 50.0,
@@ -1013,7 +1021,7 @@ class Swim(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         period_ms: float = 200.0,
         ping_timeout_ms: float = 50.0,
@@ -1048,7 +1056,7 @@ class Omega(Protocol):
 
     def __init__(
         self,
-        nodes: int,
+        nodes: NodesArgument,
         *,
         heartbeat_interval_ms: float = 50.0,
         timeout_ms: float = 150.0,
