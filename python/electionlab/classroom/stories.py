@@ -191,7 +191,7 @@ def partition() -> Story:
     cluster = Cluster(catalog.Raft(5), seed=3)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
-    old = cluster.leader or 0
+    old = int(cluster.leader or 0)
     friend = old % 5 + 1
     cluster.partition([old, friend], [n for n in range(1, 6) if n not in (old, friend)])
     split = cluster.event_count

@@ -19,7 +19,7 @@ def _elects(protocol: Protocol, *actions: Action) -> list[int]:
     seen: set[int] = set()
     for end_ms in range(250, 5001, 250):
         cluster.run(until=end_ms)
-        seen |= {node.node for node in cluster.nodes.values() if node.role == "leader"}
+        seen |= {int(node.node) for node in cluster.nodes.values() if node.role == "leader"}
     return sorted(seen)
 
 
