@@ -43,6 +43,7 @@ _SYNONYMS = {
     "save": "to_parquet",
     "load": "read_parquet",
     "to_gif to_svg gif": "animate",
+    "plot_timeline timeline": "plot_roles plot",
     "show draw visualize visualise": "plot",
     "plot show draw hist plot_cdf": "plot_ecdf plot_lines plot_heatmap",
     "mean median percentile quantile": "estimate estimates",

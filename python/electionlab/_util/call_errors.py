@@ -138,8 +138,11 @@ def _home(function: Callable[..., Any], keyword: str, value: Any, given: Sequenc
     for argument, parameter in parameters.items():
         kind = _annotation(function, parameter)
         for each in typing.get_args(kind) or [kind]:
-            if keyword in getattr(each, "__dataclass_fields__", ()):
-                return f"{argument}={each.__name__}({keyword}={value!r})"
+            for field in (keyword, keyword.removeprefix("max_")):
+                if field in getattr(each, "__dataclass_fields__", ()):
+                    return f"{argument}={each.__name__}({field}={value!r})"
+    if keyword in ("at", "at_ms") and function.__module__ == "electionlab.actions":
+        return f"at({value!r}, el.actions.{function.__name__}(...))"
     protocol = next((each for each in given if hasattr(type(each), "engine_name")), None)
     if "protocol" in parameters and keyword in ("nodes", *getattr(protocol, "options", ())):
         swept = f"over={{{keyword!r}: [...]}} or " if "over" in parameters else ""
