@@ -209,3 +209,13 @@ def test_the_default_wait_is_a_minute_or_three_times_the_longest_option(
     cluster.isolate(1)
     assert f"within {waits_ms} ms" in str(cluster.run_until_new_leader())
     assert cluster.now == waits_ms
+
+
+@pytest.mark.parametrize(("protocol", "instead"), [(el.Paxos, "MultiPaxos"), (el.LeLann, "Bully")])
+def test_a_protocol_that_elects_once_says_so_after_its_leader_is_lost(
+    protocol: Any, instead: str
+) -> None:
+    cluster = el.Cluster(protocol(5), seed=9)
+    cluster.crash(cluster.run_until_leader(agreed=True))
+    assert instead in cluster.run_until_new_leader().reason
+    assert instead in cluster.run_until_leader().reason
