@@ -21,9 +21,9 @@ class PythonBully(el.UserProtocol):
         self.options = el.Bully(nodes).options
 
     def memory(self, node: int) -> dict[str, Any]:
-        return {"phase": "idle", "leader": 0, "missed": 0}
+        return {"phase": "idle", "leader": None, "missed": None}
 
-    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int | None, int]:
         if ctx.memory["phase"] != "idle":
             return "candidate", ctx.memory["leader"], 0
         leads = ctx.memory["leader"] == ctx.node
@@ -31,7 +31,7 @@ class PythonBully(el.UserProtocol):
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.initial_leader is None:
-            self.hold_election(ctx, 0)
+            self.hold_election(ctx, None)
         elif ctx.initial_leader == ctx.node:
             ctx.memory["leader"] = ctx.node
             ctx.set_timer("heartbeat", self.options["heartbeat_interval_ms"])
@@ -39,7 +39,7 @@ class PythonBully(el.UserProtocol):
             self.follow(ctx, ctx.initial_leader)
 
     def on_restart(self, ctx: el.protocols.NodeContext) -> None:
-        self.hold_election(ctx, 0)
+        self.hold_election(ctx, None)
 
     def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         if timer == "answer":
@@ -73,14 +73,14 @@ class PythonBully(el.UserProtocol):
         elif message.kind == "Coordinator" or ctx.memory["phase"] != "idle":
             self.follow(ctx, sender)
         else:
-            ctx.memory["missed"] = 0
-            if sender >= ctx.memory["leader"]:
+            ctx.memory["missed"] = None
+            if ctx.memory["leader"] is None or sender >= ctx.memory["leader"]:
                 self.follow(ctx, sender)
 
-    def hold_election(self, ctx: el.protocols.NodeContext, missed: int) -> None:
+    def hold_election(self, ctx: el.protocols.NodeContext, missed: int | None) -> None:
         for timer in ("leader", "heartbeat", "coordinator"):
             ctx.cancel_timer(timer)
-        ctx.memory.update(leader=0, missed=missed)
+        ctx.memory.update(leader=None, missed=missed)
         if ctx.node == ctx.members:
             return self.become_leader(ctx)
         ctx.memory["phase"] = "awaits_answer"
@@ -90,7 +90,7 @@ class PythonBully(el.UserProtocol):
         return None
 
     def become_leader(self, ctx: el.protocols.NodeContext) -> None:
-        ctx.memory.update(phase="idle", leader=ctx.node, missed=0)
+        ctx.memory.update(phase="idle", leader=ctx.node, missed=None)
         for lower in range(1, ctx.node):
             ctx.send(lower, "Coordinator")
         ctx.set_timer("heartbeat", self.options["heartbeat_interval_ms"])
@@ -100,7 +100,7 @@ class PythonBully(el.UserProtocol):
             ctx.cancel_timer(timer)
         ctx.memory.update(phase="idle", leader=leader)
         if ctx.memory["missed"] != leader:
-            ctx.memory["missed"] = 0
+            ctx.memory["missed"] = None
         ctx.set_timer("leader", self.options["leader_timeout_ms"])
 
 

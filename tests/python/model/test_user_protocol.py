@@ -272,7 +272,7 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     assert cluster.leader == 2
     reported = [entry for entry in cluster.node(3)["expired"] if entry[0] == "suspect"]
     assert reported == [["suspect", 1]]
-    assert {entry[1] for entry in cluster.node(3)["expired"] if entry[0] == "beat"} == {0}
+    assert {entry[1] for entry in cluster.node(3)["expired"] if entry[0] == "beat"} == {None}
     expired = rows(cluster.trace, kind="timer", timer="suspect")
     assert [row["peer"] for row in expired] == [1, 1, 1]
     assert all("peer" not in row for row in rows(cluster.trace, kind="timer", timer="beat"))

@@ -102,7 +102,7 @@ def test_rings_of_ids_take_an_order_and_initiators(protocol: Any) -> None:
         ({"order": [1, 2, 3]}, r"order=\[1, 2, 3\]: must contain each of the 4 nodes"),
         (
             {"order": [1, 2, 3, 3]},
-            r"order=\[1, 2, 3, 3\]: must contain each node once, but has 3 twice",
+            r"order=\[1, 2, 3, 3\]: must not contain a node twice",
         ),
         ({"order": [2**32 + 1, 2, 3, 4]}, "order=4294967297: must be at most"),
         ({"order": [1.0, 2, 3, 4]}, "order=1.0: must be a whole number"),
