@@ -525,8 +525,13 @@ class Cluster(Interventions, _core.Cluster):
         return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
 
     def _diagnosis(self) -> tuple[str, str]:
-        """Returns the engine's state and reason, and adds a cause that needs Raft's logs."""
-        state, reason = self._diagnosis()
+        """Returns the engine's state and reason, and adds causes that the engine does not know."""
+        state, reason = self._explain()
+        elects_once = isinstance(self.protocol, Protocol) and not self.protocol.about["fails_over"]
+        if elects_once and self.leader is None and self.failovers and state != "impossible":
+            like = "MultiPaxos" if self.protocol.name == "paxos" else "Bully or Raft"
+            name = type(self.protocol).__name__
+            reason = f"{name} elects only once; to replace a lost leader, use {like}"
         witnesses = self.options.get("witnesses") if state == "no_leader" else None
         if witnesses:
             live = [n for n in self.nodes.values() if n.role in ("follower", "candidate")]
@@ -536,16 +541,6 @@ class Cluster(Interventions, _core.Cluster):
                     f"; node {newest.node} has the newest log, but is a witness, so it neither "
                     "runs for election nor votes for the others"
                 )
-        return state, reason
-
-    def _diagnosis(self) -> tuple[str, str]:
-        """Returns the engine's state of the election and its reason."""
-        state, reason = self._explain()
-        elects_once = isinstance(self.protocol, Protocol) and not self.protocol.about["fails_over"]
-        if elects_once and self.leader is None and self.failovers and state != "impossible":
-            like = "MultiPaxos" if self.protocol.name == "paxos" else "Bully or Raft"
-            name = type(self.protocol).__name__
-            reason = f"{name} elects only once; to replace a lost leader, use {like}"
         return state, reason
 
     def explain(self) -> str:
