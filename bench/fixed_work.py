@@ -77,7 +77,9 @@ def trials(core: Any, protocol: str, options: dict[str, Any], config: dict[str, 
 def states(core: Any) -> int:
     """Explores the states of a three-node Raft to a depth of nine steps."""
     request = {"network": "multiset", "bounds": {"epoch": 1, "copies": 1, "depth": 9}}
-    return int(core.CheckReport("raft", 3, {}, request, [], [], None).result()["states"])
+    return int(
+        core.CheckReport("raft", 3, None, {}, request, None, [], [], None).result()["states"]
+    )
 
 
 def inside(module: str, marks: str) -> None:
