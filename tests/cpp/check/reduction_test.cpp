@@ -139,7 +139,7 @@ Value::Dict random_request(Dice& dice) {
     if (dice.one_in(3)) {
         commands.push_back(Value::Dict{{"node", dice.one_in(2) ? Value("leader") : Value(1)},
                                        {"command", "Meet"},
-                                       {"fields", Value::Dict{{"peer", dice.up_to(2)}}}});
+                                       {"fields", Value::Dict{{"peer", 1 + dice.up_to(1)}}}});
     }
     return {{"network", dice.one_in(3) ? "duplicating" : "multiset"},
             {"faults", faults},

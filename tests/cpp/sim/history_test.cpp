@@ -90,7 +90,7 @@ class Program {
                        {"network", link},
                        {"every_node", node},
                        {"write_mode", next(0, 1) == 0 ? "blocking" : "pipelined"},
-                       {"initial_leader", next(0, 1) == 0 ? 0 : static_cast<int>(n)},
+                       {"initial_leader", next(0, 1) == 0 ? Value() : Value(n)},
                        {"actions", actions}};
         protocol_ = protocol;
         return Story(protocol, n, options_, config_);

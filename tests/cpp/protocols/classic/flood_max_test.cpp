@@ -306,13 +306,13 @@ TEST_CASE("flood_max: invalid graphs are refused", "[flood_max][errors]") {
     };
     CHECK_NOTHROW(check(with({List{1, 2}, List{2, 3}, List{4, 2}})));
     CHECK_THROWS_WITH(check(with({List{1, 2}, List{3, 4}})),
-                      contains("edges=2 of them") && contains("no path from node 1 to node 3"));
-    CHECK_THROWS_WITH(check(with({})), contains("no path from node 1 to node 2"));
+                      contains("edges=2 of them") && contains("no path to 2 of"));
+    CHECK_THROWS_WITH(check(with({})), contains("no path to 3 of"));
     CHECK_THROWS_WITH(check(with({Value(List{1, 5})})),
                       contains("edges=(1, 5)") && contains("from 1 to 4"));
     CHECK_THROWS_WITH(check(with({Value(List{0, 2})})), contains("edges=(0, 2)"));
     CHECK_THROWS_WITH(check(with({Value(List{2, 2})})),
-                      contains("edges=(2, 2)") && contains("different"));
+                      contains("edges=(2, 2)") && contains("itself"));
     CHECK_THROWS_WITH(check(with({List{1, 2}, List{2, 1}})),
                       contains("edges=(2, 1)") && contains("each pair only once"));
     CHECK_THROWS_WITH(check(with({Value(List{1})})), contains("edges"));

@@ -178,9 +178,9 @@ TEST_CASE("le_lann: `order` must be a permutation, and `initiators` must be dist
         return find_protocol("le_lann").check_options(options, 3);
     };
     CHECK_THROWS_WITH(check(Dict{{"order", List{1, 2}}}),
-                      contains("order=[1, 2]") && contains("every node from 1 to 3"));
+                      contains("order=[1, 2]") && contains("each of the 3 nodes"));
     CHECK_THROWS_WITH(check(Dict{{"order", List{1, 2, 2}}}),
-                      contains("order=[1, 2, 2]: ") && contains("has 2 twice"));
+                      contains("order=[1, 2, 2]: ") && contains("twice"));
     CHECK_THROWS_WITH(check(Dict{{"order", List{0, 1, 2}}}),
                       contains("order=[0, 1, 2]") && contains("from 1 to 3"));
     CHECK_THROWS_WITH(check(Dict{{"initiators", List{4}}}), contains("initiators=[4]"));

@@ -18,7 +18,7 @@ using EtcdNode = Machine<EtcdRecipe>;
 
 namespace {
 
-kv::Txn put(std::string key, std::int64_t value, kv::LeaseId lease = kv::no_lease,
+kv::Txn put(std::string key, NodeId value, kv::LeaseId lease = kv::no_lease,
             kv::Revision expected = 0) {
     return {1, std::move(key), expected, kv::Then::put, value, lease};
 }

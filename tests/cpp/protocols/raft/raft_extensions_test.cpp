@@ -792,7 +792,7 @@ TEST_CASE(
     "raft quorum: an unsafe quorum elects two leaders in one term, and the monitor reports it",
     "[raft][extensions][quorum][safety]") {
     Story s = quiet_raft(4, Dict{{"quorum", Dict{{"at_least", 2}, {"unsafe", true}}}},
-                         Dict{{"initial_leader", 0}});
+                         Dict{{"initial_leader", Value()}});
     s.until(1);
     s.partition(groups({{1, 2}, {3, 4}}));
     s.fire(1, "election");
@@ -812,7 +812,7 @@ TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term
     const Value options = GENERATE(Value(Dict{}), Value(Dict{{"check_quorum", true}}),
                                    Value(Dict{{"leader_stickiness", true}}));
     const bool lost = GENERATE(false, true);
-    Story s = quiet_raft(3, options, Dict{{"initial_leader", 0}});
+    Story s = quiet_raft(3, options, Dict{{"initial_leader", Value()}});
     s.until(1);
     s.cut(nodes({1}), nodes({3}), true);
     s.fire(1, "election");
@@ -853,10 +853,10 @@ TEST_CASE("raft extensions: the error for an invalid option names that option",
                       contains("quorum") && contains("from 1 to 2"));
     CHECK_THROWS_WITH(
         check(Dict{{"quorum", Dict{{"weights", List{1, 1, 1}}}}, {"non_voters", List{1}}}),
-        contains("quorum") && contains("must not count node 1"));
+        contains("quorum") && contains("among non_voters"));
     CHECK_THROWS_WITH(
         check(Dict{{"quorum", Dict{{"sets", List{Value(List{1, 2})}}}}, {"non_voters", List{2}}}),
-        contains("must not count node 2"));
+        contains("among non_voters"));
     CHECK_NOTHROW(
         check(Dict{{"quorum", Dict{{"weights", List{0, 1, 1}}}}, {"non_voters", List{1}}}));
 }
