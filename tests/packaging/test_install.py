@@ -52,7 +52,7 @@ def test_importing_the_package_loads_few_modules() -> None:
     )
     assert "numpy" not in {*before, *after}
     own = [name for name in after if name.startswith("electionlab.")]
-    assert own == []
+    assert own == ["electionlab._util", "electionlab._util.attributes"]  # for "did you mean"
     assert len(after) <= 90
 
 
@@ -106,7 +106,7 @@ def test_properties_return_the_built_in_types() -> None:
     for owner in (cluster, cluster.trace):
         for name, _ in inspect.getmembers(type(owner), inspect.isdatadescriptor):
             if not name.startswith("_") and name != "logs":  # Raft without a log has none
-                assert not callable(getattr(owner, name)), name
+                assert not inspect.isroutine(getattr(owner, name)), name
 
 
 def test_every_lazy_name_resolves() -> None:

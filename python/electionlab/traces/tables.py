@@ -50,6 +50,7 @@ def _columns(
 
 def _with_epoch_word(trace: Trace, columns: Mapping[str, Any]) -> pd.DataFrame:
     """Builds a table in which "term", for example, takes the place of "epoch", which goes last."""
+    require("pandas")
     import pandas as pd
 
     named = {trace.epoch_word if name == "epoch" else name: each for name, each in columns.items()}
