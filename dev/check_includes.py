@@ -16,17 +16,18 @@ from pathlib import Path
 
 # Each folder of cpp/electionlab, with the other folders that it may include.
 LAYERS: dict[str, set[str]] = {
+    "system": set(),
     "core": set(),
     "node": {"core"},
     "detectors": {"core", "node"},
     "services": {"core", "node"},
     "protocols": {"core", "node", "detectors", "services"},
     "sim": {"core", "node"},
-    "check": {"core", "node", "sim"},
-    "sweep": {"core", "node", "sim"},
+    "check": {"system", "core", "node", "sim"},
+    "sweep": {"system", "core", "node", "sim"},
     "debugger": {"core", "node", "sim"},
     "catalog": {
-        "core", "node", "detectors", "services", "protocols", "sim", "check", "sweep",
+        "system", "core", "node", "detectors", "services", "protocols", "sim", "check", "sweep",
     },
 }  # fmt: skip
 

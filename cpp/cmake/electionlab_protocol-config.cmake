@@ -7,7 +7,11 @@ if(NOT TARGET electionlab::protocol)
     IMPORTED_LOCATION ${electionlab_folder}/lib/libelectionlab_protocol.a
     INTERFACE_INCLUDE_DIRECTORIES ${electionlab_folder}/include
     INTERFACE_COMPILE_FEATURES cxx_std_20
-    INTERFACE_COMPILE_OPTIONS "-fvisibility=hidden;-ffp-contract=off"
-    INTERFACE_LINK_OPTIONS
-    "-Wl,-z,defs;-Wl,--version-script=${electionlab_folder}/lib/protocol.map")
+    INTERFACE_COMPILE_OPTIONS "-fvisibility=hidden;-ffp-contract=off")
+  if(APPLE)
+    target_link_options(electionlab::protocol INTERFACE "-Wl,-exported_symbol,_electionlab_*")
+  else()
+    target_link_options(electionlab::protocol INTERFACE
+      -Wl,-z,defs -Wl,--version-script=${electionlab_folder}/lib/protocol.map)
+  endif()
 endif()

@@ -33,11 +33,20 @@ target_compile_features(electionlab_protocol PUBLIC cxx_std_20)
 target_compile_options(electionlab_protocol
   PUBLIC $<$<COMPILE_LANG_AND_ID:CXX,GNU,Clang,AppleClang>:-ffp-contract=off>
   PRIVATE $<$<CXX_COMPILER_ID:GNU,Clang,AppleClang>:-Wconversion -Wno-sign-conversion>)
+# The unity files have more sections than Windows' default object format allows.
+if(MINGW)
+  target_compile_options(electionlab_protocol PUBLIC -Wa,-mbig-obj)
+elseif(MSVC)  # untested; EL_FIELDS needs the standard preprocessor for __VA_OPT__
+  target_compile_options(electionlab_protocol PUBLIC /bigobj /Zc:preprocessor /utf-8 /fp:precise)
+endif()
 set_target_properties(electionlab_protocol PROPERTIES
   POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON
   UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 electionlab_warnings(electionlab_protocol)
 
+if(WIN32 OR EMSCRIPTEN)  # they cannot load a library
+  return()
+endif()
 install(TARGETS electionlab_protocol ARCHIVE DESTINATION electionlab/lib COMPONENT python)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/cpp/electionlab/core ${PROJECT_SOURCE_DIR}/cpp/electionlab/node
   ${electionlab_made_headers}/electionlab/node

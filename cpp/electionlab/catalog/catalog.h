@@ -64,11 +64,11 @@ class CatalogEntry {
 
     /// The variant of the protocol that the engine runs for a cluster of `nodes` members.
     [[nodiscard]] const AnyProtocol& protocol(NodeId nodes = 1) const {
-        return nodes <= small ? *protocol_ : *large_;
+        return nodes <= max_small_nodes ? *protocol_ : *large_;
     }
 
  private:
-    static constexpr NodeId small = 64;
+    static constexpr NodeId max_small_nodes = 64;
 
     [[nodiscard]] std::shared_ptr<const void> read_options(const Value& options, NodeId nodes,
                                                            NodeId limit,

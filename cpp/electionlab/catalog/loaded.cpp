@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
-#include <cstring>
 #include <deque>
 #include <filesystem>
 #include <fstream>
@@ -12,14 +10,9 @@
 #include <mutex>
 #include <system_error>
 
-#include <dlfcn.h>
-#include <unistd.h>
-#ifdef __ELF__
-#include <link.h>
-#endif
-
 #include "electionlab/core/errors.h"
 #include "electionlab/node/export.h"
+#include "electionlab/system/system.h"
 
 namespace electionlab {
 namespace {
@@ -40,7 +33,7 @@ std::string read_library(const std::string& path) {
     std::error_code error;
     // Only a regular file has a size. Reading anything else could fail or block forever.
     const std::uintmax_t size = std::filesystem::file_size(path, error);
-    std::string content(error ? 0 : size, '\0');
+    std::string content(error ? 0 : static_cast<std::size_t>(size), '\0');
     if (content.empty() ||
         !std::ifstream(path, std::ios::binary)
              .read(content.data(), static_cast<std::streamsize>(content.size()))) {
@@ -51,37 +44,6 @@ std::string read_library(const std::string& path) {
                                                                          : ""));
     }
     return content;
-}
-
-// Returns whether the file is shorter than its headers say. dlopen would map the missing part of
-// such an ELF file, and the first access to it would end the process with SIGBUS. The loader of
-// macOS makes this check itself.
-bool is_truncated([[maybe_unused]] std::string_view content) {
-#ifdef __ELF__
-    const auto lacks = [&](std::uint64_t offset, std::uint64_t size) {
-        return offset > content.size() || size > content.size() - offset;
-    };
-    ElfW(Ehdr) header;
-    if (!content.starts_with(ELFMAG)) {
-        return false;
-    }
-    if (lacks(0, sizeof header)) {
-        return true;
-    }
-    std::memcpy(&header, content.data(), sizeof header);
-    if (lacks(header.e_phoff, header.e_phnum * sizeof(ElfW(Phdr))) ||
-        lacks(header.e_shoff, header.e_shnum * sizeof(ElfW(Shdr)))) {
-        return true;
-    }
-    for (std::size_t i = 0; i < header.e_phnum; ++i) {
-        ElfW(Phdr) segment;
-        std::memcpy(&segment, content.data() + header.e_phoff + i * sizeof segment, sizeof segment);
-        if (lacks(segment.p_offset, segment.p_filesz)) {
-            return true;
-        }
-    }
-#endif
-    return false;
 }
 
 // Throws unless the library was compiled for this version of the engine. The check searches the
@@ -106,24 +68,6 @@ void check_library_version(const std::string& path, const std::string& content) 
     }
 }
 
-// Writes `content` to a new file whose name begins with `prefix`, loads that file and deletes it.
-// Returns null and sets `why` if a step fails.
-void* open_as(const std::string& prefix, const std::string& content, std::string& why) {
-    std::string copy = prefix + ".XXXXXX";
-    const int file = mkstemp(copy.data());
-    void* library = nullptr;
-    why = "a copy cannot be written to " + copy;
-    if (file >= 0) {
-        close(file);
-        if (std::ofstream out(copy, std::ios::binary); out << content << std::flush) {
-            library = dlopen(copy.c_str(), RTLD_NOW | RTLD_LOCAL);
-            why = library == nullptr ? dlerror() : "";
-        }
-        unlink(copy.c_str());
-    }
-    return library;
-}
-
 // Loads a private copy of the library. The process would crash if somebody overwrote a file that it
 // has mapped, and dlopen returns the old code for a path that it has loaded before. The copy is
 // made beside the library if possible, because the library may look for its own dependencies there.
@@ -131,17 +75,18 @@ void* open_as(const std::string& prefix, const std::string& content, std::string
 void* open_copy(const std::string& path, const std::string& content, const char* symbol,
                 const std::string& what) {
     std::string why, why_not_elsewhere;
-    void* library = open_as(path, content, why);
+    void* library = os::load_copy(path, content, why);
     if (library == nullptr) {
         std::error_code error;
-        library = open_as(std::filesystem::temp_directory_path(error) / "electionlab", content,
-                          why_not_elsewhere);
+        library =
+            os::load_copy((std::filesystem::temp_directory_path(error) / "electionlab").string(),
+                          content, why_not_elsewhere);
     }
     if (library == nullptr) {
         invalid("path", "'" + path + "'",
                 "cannot be loaded: " + why + "; from the temporary folder: " + why_not_elsewhere);
     }
-    void* const found = dlsym(library, symbol);
+    void* const found = os::find_symbol(library, symbol);
     if (found == nullptr) {
         invalid("path", "'" + path + "'", "cannot be loaded, because it exports no " + what);
     }
@@ -168,8 +113,13 @@ void check_library_name(const std::string& path, std::string_view name) {
 }
 
 std::string read_checked_library(const std::string& path) {
+    if (!os::can_load_libraries) {
+        invalid("path", "'" + path + "'",
+                "a C++ library cannot be loaded on Windows or in a browser, so write the protocol "
+                "or policy in Python, or use Linux, WSL or macOS");
+    }
     std::string content = read_library(path);
-    if (is_truncated(content)) {
+    if (os::is_truncated_library(content)) {
         invalid(
             "path", "'" + path + "'",
             "is cut short or damaged; copy it again, or compile it again with `electionlab build`");

@@ -17,7 +17,7 @@ namespace electionlab {
 /// on. If several builds of a protocol are loaded, the protocol's own name (`about().name`) refers
 /// to the one that was loaded last. Throws `InvalidArgument` if the file is cut short, contains no
 /// protocol, was compiled for another version of the engine, or uses the name of a built-in
-/// protocol.
+/// protocol, and always on Windows and in a browser.
 std::string load_protocol(const std::string& path);
 
 /// Finds a loaded protocol by its own name, or by the unique name that `load_protocol` returned.

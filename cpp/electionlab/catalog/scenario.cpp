@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
+#include <limits>
+#include <locale>
 #include <memory>
+#include <sstream>
 #include <vector>
 
 #include "electionlab/catalog/catalog.h"
@@ -106,10 +109,20 @@ class ValueParser {
             r.ec == std::errc() && r.ptr == end) {
             return whole;
         }
-        double number = 0;
-        if (const auto r = std::from_chars(word.data(), end, number);
-            r.ec == std::errc() && r.ptr == end) {
-            return number;
+        if (word == "inf" || word == "-inf") {
+            return (word == "inf" ? 1 : -1) * std::numeric_limits<double>::infinity();
+        }
+        if (word == "nan") {
+            return std::numeric_limits<double>::quiet_NaN();
+        }
+        // `std::from_chars` reads a double only since libc++ 20 and macOS 26. Streams differ in the
+        // other forms that they accept, such as hexadecimal numbers, so those are excluded first.
+        if (word[0] != '+' && word.find_first_not_of("0123456789.eE+-") == std::string::npos) {
+            std::istringstream in(word);
+            in.imbue(std::locale::classic());
+            if (double number = 0; in >> number && in.eof()) {
+                return number;
+            }
         }
         return word;
     }

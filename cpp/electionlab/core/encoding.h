@@ -91,7 +91,7 @@ EL_SMALL FieldInfo field_info(std::string_view name) {
         info.type = FieldType::node_list;
         info.low = 1;
         info.high = std::numeric_limits<NodeId>::max();
-        if constexpr (requires { T::capacity; }) {
+        if constexpr (is_node_set<T>) {
             info.high = static_cast<std::int64_t>(T::capacity);
         }
     } else if constexpr (std::same_as<T, std::string>) {

@@ -87,9 +87,9 @@ std::string listed(const std::vector<std::string>& names, std::string_view quote
 std::string closest(std::string_view given, const std::vector<std::string>& names) {
     // Compare only the first 100 characters of a name, because the comparison takes quadratic time.
     constexpr std::size_t longest = 100;
-    constexpr double near = 0.7;
+    constexpr double min_similarity = 0.7;
     std::string found;
-    double best = near;
+    double best = min_similarity;
     const std::vector<std::string> words = words_of(given.substr(0, longest));
     for (const std::string& name : names) {
         const double is = similarity(words, words_of(std::string_view(name).substr(0, longest)));

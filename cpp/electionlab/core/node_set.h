@@ -52,4 +52,9 @@ class NodeSet {
     std::array<std::uint64_t, (MaxNodes + 63) / 64> words_{};
 };
 
+template <class T>
+inline constexpr bool is_node_set = false;
+template <std::size_t MaxNodes>
+inline constexpr bool is_node_set<NodeSet<MaxNodes>> = true;
+
 }  // namespace electionlab

@@ -11,6 +11,7 @@
 // draws from the same generator.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "electionlab/core/ids.h"
@@ -90,6 +91,11 @@ constexpr std::uint64_t scale_word(std::uint64_t word, std::uint64_t span) {
     const std::uint64_t low = (middle & 0xffffffffU) + b * c;
     return a * c + (middle >> 32) + (low >> 32);
 #endif
+}
+
+/// Maps a random 64-bit word to an index from 0 to `size - 1`.
+constexpr std::size_t uniform_index(std::uint64_t word, std::size_t size) {
+    return static_cast<std::size_t>(scale_word(word, size));
 }
 
 /// Maps a random 64-bit word to a uniform integer from `low` to `high`, both included.

@@ -88,8 +88,7 @@ void rename_nodes(T& value, std::span<const NodeId> names) {
     } else if constexpr (HasFields<T>) {
         T::for_each_field(value,
                           [&](std::string_view, auto& field) { rename_nodes(field, names); });
-    } else if constexpr (requires { T::capacity; }) {
-        // The value is a `NodeSet`.
+    } else if constexpr (is_node_set<T>) {
         T renamed;
         value.for_each([&](NodeId node) { renamed.insert(names[node - 1]); });
         value = renamed;

@@ -215,7 +215,7 @@ std::uint64_t Simulation::fingerprint() const {
         if (due.is_timer) {
             word(due.what);
         } else {
-            hash_pending(due.what);
+            hash_pending(static_cast<std::size_t>(due.what));
         }
     }
     word(held_messages_.size());

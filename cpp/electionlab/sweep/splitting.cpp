@@ -76,9 +76,9 @@ Splitting split(TrialRunner& runner, std::vector<Duration> levels, bool adds_lev
         }
         // The survivors take turns to be copied. The turns begin at a random one, because the
         // estimate is unbiased only if each survivor expects the same number of copies.
-        std::size_t turn = scale_word(trial_key(runner.simulation().config().seed ^ mix64(k + 1),
-                                                static_cast<std::uint64_t>(first)),
-                                      alive.size());
+        std::size_t turn = uniform_index(trial_key(runner.simulation().config().seed ^ mix64(k + 1),
+                                                   static_cast<std::uint64_t>(first)),
+                                         alive.size());
         std::vector<std::size_t>& parent = parents.emplace_back(count);
         for (const std::size_t i : alive) {
             parent[i] = i;

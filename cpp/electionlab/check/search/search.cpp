@@ -153,7 +153,7 @@ class DepthFirst {
         if (limits_.random) {  // Fisher-Yates shuffle
             for (std::size_t i = frame.transitions.size(); i > 1; --i) {
                 std::swap(frame.transitions[i - 1],
-                          frame.transitions[scale_word(limits_.random->word(draws_++), i)]);
+                          frame.transitions[uniform_index(limits_.random->word(draws_++), i)]);
             }
         }
     }
@@ -212,7 +212,7 @@ Walk walk(Space& space, const Collector& collector, RandomStream random, std::in
             break;
         }
         const Transition& t =
-            transitions[scale_word(random.word(run.steps.size()), transitions.size())];
+            transitions[uniform_index(random.word(run.steps.size()), transitions.size())];
         run.steps.push_back(t.step);
         next.clear();
         space.build(state, t, next);

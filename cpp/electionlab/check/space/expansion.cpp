@@ -412,7 +412,7 @@ bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_
 
 bool Expansion::exceeds_message_bound(std::size_t messages_then) {
     const auto& limit = space_.settings_.bounds.messages;
-    const bool exceeded = limit && messages_then > static_cast<std::size_t>(*limit);
+    const bool exceeded = limit && messages_then > static_cast<std::uint64_t>(*limit);
     worker_.cut_off.messages = worker_.cut_off.messages || exceeded;
     return exceeded;
 }

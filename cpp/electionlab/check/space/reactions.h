@@ -70,7 +70,7 @@ class Reactions {
         friend class Reactions;
         /// Returns the slot that holds `key`, or the empty slot where it would be inserted.
         EL_HOT std::size_t slot_of(std::uint64_t key) const {
-            std::size_t i = key * golden_gamma >> shift_;
+            auto i = static_cast<std::size_t>(key * golden_gamma >> shift_);
             while (entries_[i].key != key && entries_[i].known != nullptr) {
                 i = (i + 1) & (entries_.size() - 1);
             }

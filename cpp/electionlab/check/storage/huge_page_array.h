@@ -6,9 +6,7 @@
 #include <memory>
 #include <new>
 
-#if defined(__linux__)
-#include <sys/mman.h>
-#endif
+#include "electionlab/system/system.h"
 
 namespace electionlab::check {
 
@@ -27,13 +25,11 @@ HugePageArray<T> make_huge_page_array(std::size_t size) {
     const std::size_t bytes = size * sizeof(T);
     const auto alignment = std::align_val_t{bytes < page ? line : page};
     void* const array = ::operator new(bytes, alignment);
-#if defined(__linux__)
     if (bytes >= page) {
         // Request huge pages only for the pages that the array fills completely, because a partly
         // used huge page wastes memory.
-        madvise(array, bytes / page * page, MADV_HUGEPAGE);
+        os::request_huge_pages(array, bytes / page * page);
     }
-#endif
     return HugePageArray<T>(static_cast<T*>(array), HugePageArrayDelete{alignment});
 }
 

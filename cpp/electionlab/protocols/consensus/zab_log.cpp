@@ -19,7 +19,7 @@ bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transact
     if (after > held || after <= held - std::ssize(sent)) {
         return false;
     }
-    disk.history.append({sent.begin() + (held - after), sent.end()});
+    disk.history.append({sent.begin() + static_cast<std::ptrdiff_t>(held - after), sent.end()});
     disk.last_zxid = sent.back().zxid;
     return true;
 }

@@ -319,9 +319,9 @@ void Swim::choose_leader(State& s, const Context& ctx) {
     }
 }
 
-std::uint64_t Swim::draw(State& s, std::uint64_t below) {
+std::size_t Swim::draw(State& s, std::size_t below) {
     const RandomStream stream{static_cast<std::uint64_t>(s.memory.key)};
-    return scale_word(stream.word(static_cast<std::uint64_t>(s.memory.draws++)), below);
+    return uniform_index(stream.word(static_cast<std::uint64_t>(s.memory.draws++)), below);
 }
 
 constexpr std::array<Invariant<Swim>, 1> Swim::invariants() {

@@ -201,7 +201,7 @@ struct Swim {
     // 4.1).
     static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);
     static void choose_leader(State& s, const Context& ctx);
-    static std::uint64_t draw(State& s, std::uint64_t below);
+    static std::size_t draw(State& s, std::size_t below);
 };
 
 }  // namespace electionlab
