@@ -17,6 +17,15 @@ debian=$root/build/debian
 export PATH="$venv/bin:$root/build/conda/bin:$PATH:$debian/usr/bin"
 export CMAKE_PREFIX_PATH="${CMAKE_PREFIX_PATH:+$CMAKE_PREFIX_PATH:}$debian/usr"
 
+cores=$(getconf _NPROCESSORS_ONLN)
+cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
+
+if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; then
+    # Another checkout may then use the same cache.
+    export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$root CCACHE_NOHASHDIR=1
+    export CCACHE_SLOPPINESS=pch_defines,time_macros  # or it keeps nothing of precompiled headers
+fi
+
 say() { printf '== %s\n' "$*"; }
 
 fail() {

@@ -31,15 +31,7 @@ export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions browser wasm servers sanitize)
-cores=$(getconf _NPROCESSORS_ONLN)
-cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
 logs=build/logs
-
-if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; then
-    # Another checkout may then use the same cache.
-    export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$root CCACHE_NOHASHDIR=1
-    export CCACHE_SLOPPINESS=pch_defines,time_macros  # or it keeps nothing of precompiled headers
-fi
 
 # --- Steps that several groups share --------------------------------------------------------------
 

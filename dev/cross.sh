@@ -1,0 +1,93 @@
+#!/usr/bin/env bash
+# Builds wheels for Linux, Windows and Pyodide on one Linux machine. Other scripts source this file
+# after dev/setup.sh. The tools come from apt, conda-forge and npm, and are kept in build/tools.
+
+tools=$root/build/tools
+wheels=$root/build/wheels
+
+# JupyterLite (see dev/requirements-test.txt) needs exactly this Pyodide. Pyodide itself was built
+# with emscripten 5.0.3, which conda-forge lacks; docs/internals/releasing.md says what that means.
+pyodide_version=314.0.8
+pyodide_python=3.14
+pyodide_platform=pyemscripten_2026_0_wasm32
+emscripten_version=4.0.9
+
+# conda_environment NAME PLATFORM SPEC...: installs packages of conda-forge into build/tools/NAME.
+conda_environment() {
+    local conda prefix=$tools/$1
+    [ "$(cat "$prefix/.done" 2>/dev/null)" != "$*" ] || return 0
+    conda=$(command -v micromamba || command -v conda) ||
+        fail "${*:3} comes from conda-forge; install micromamba or conda, and start again"
+    say "installing from conda-forge for $2: ${*:3}"
+    rm -rf "$prefix"
+    CONDA_SUBDIR=$2 "$conda" create -q -y -p "$prefix" --override-channels -c conda-forge "${@:3}" \
+        >/dev/null
+    echo "$*" >"$prefix/.done"
+}
+
+setup_linux_python() { conda_environment "linux-$1" linux-64 "python=$1"; }
+
+setup_windows_python() { conda_environment "windows-$1" win-64 "python=$1"; }
+
+setup_mingw() {
+    command -v x86_64-w64-mingw32-g++-posix >/dev/null || apt_install g++-mingw-w64-x86-64-posix
+    command -v ld.lld >/dev/null || apt_install lld
+    # A cross compiler looks for its linker only under this name.
+    mkdir -p "$tools/bin"
+    ln -sf "$(command -v ld.lld)" "$tools/bin/x86_64-w64-mingw32-ld.lld"
+    PATH=$PATH:$tools/bin
+}
+
+setup_pyodide() {
+    conda_environment emscripten linux-64 "emscripten=$emscripten_version" "python=$pyodide_python"
+    if ! grep -qs "\"version\": \"$pyodide_version\"" "$tools/node_modules/pyodide/package.json"; then
+        say "installing from npm: pyodide $pyodide_version"
+        with_emscripten npm install --silent --no-save --prefix "$tools" "pyodide@$pyodide_version"
+        python dev/cross/pyodide_headers.py "$tools/emscripten/include/python$pyodide_python" \
+            "$tools/node_modules/pyodide" "$tools/pyodide-headers"
+    fi
+}
+
+# The folder is on the PATH only for one command, because it also holds a python and a clang.
+with_emscripten() { PATH=$tools/emscripten/bin:$PATH "$@"; }
+
+# build_wheel TREE PYTHON_VERSION PLATFORM_TAG MODULE_SUFFIX HEADERS [CMAKE_OPTION...]: builds a
+# wheel of $source (by default the checkout) in build/TREE, and writes it to build/wheels. All
+# Python versions share one tree, so that only the bindings are compiled again.
+build_wheel() {
+    local tag=cp${2/./} tree=$root/build/$1 option settings=()
+    for option in "-DPYTHON_MODULE_EXTENSION=$4" "-DPython_INCLUDE_DIR=$5" "${@:6}" \
+        -DPYBIND11_USE_CROSSCOMPILING=ON -DPYTHON_IS_DEBUG=OFF -DPYTHON_MODULE_DEBUG_POSTFIX= \
+        "-Dpybind11_DIR=$("$venv/bin/python" -m pybind11 --cmakedir)"; do
+        settings+=(-C "cmake.args=$option")
+    done
+    say "building the wheel $tag-$3"
+    rm -f "$tree/CMakeCache.txt" "$wheels"/electionlab-*-"$tag-$3.whl"
+    CMAKE_BUILD_PARALLEL_LEVEL=$cores env -u CXX "$venv/bin/python" -m pip wheel -q --no-deps \
+        --no-build-isolation --wheel-dir "$wheels" -C "build-dir=$tree" -C cmake.python-hints=false \
+        -C "wheel.tags=$tag-$tag-$3" "${settings[@]}" "${source:-$root}"
+    wheel=$(echo "$wheels"/electionlab-*-"$tag-$3.whl")
+}
+
+# Each of these sets $wheel to the file that it has built.
+
+build_linux_wheel() {
+    setup_linux_python "$1"
+    build_wheel linux "$1" linux_x86_64 ".cpython-${1/./}-x86_64-linux-gnu.so" \
+        "$tools/linux-$1/include/python$1" -DCMAKE_SYSTEM_NAME=Linux "-DCMAKE_CXX_COMPILER=$CXX"
+}
+
+build_windows_wheel() {
+    setup_mingw
+    setup_windows_python "$1"
+    build_wheel windows "$1" win_amd64 ".cp${1/./}-win_amd64.pyd" "$tools/windows-$1/include" \
+        "-DPython_LIBRARY=$tools/windows-$1/libs/python${1/./}.lib" \
+        "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/mingw_toolchain.cmake"
+}
+
+build_pyodide_wheel() {
+    setup_pyodide
+    with_emscripten build_wheel pyodide "$pyodide_python" "$pyodide_platform" \
+        ".cpython-${pyodide_python/./}-wasm32-emscripten.so" "$tools/pyodide-headers" \
+        "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/pyodide_toolchain.cmake"
+}
