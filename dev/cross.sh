@@ -15,6 +15,7 @@ emscripten_version=4.0.9
 # conda_environment NAME PLATFORM SPEC...: installs packages of conda-forge into build/tools/NAME.
 conda_environment() {
     local conda prefix=$tools/$1
+    need_linux "building wheels with dev/cross.sh"
     [ "$(cat "$prefix/.done" 2>/dev/null)" != "$*" ] || return 0
     conda=$(command -v micromamba || command -v conda) ||
         fail "${*:3} comes from conda-forge; install micromamba or conda, and start again"
@@ -30,6 +31,7 @@ setup_linux_python() { conda_environment "linux-$1" linux-64 "python=$1"; }
 setup_windows_python() { conda_environment "windows-$1" win-64 "python=$1"; }
 
 setup_mingw() {
+    need_linux "building the Windows wheel"
     command -v x86_64-w64-mingw32-g++-posix >/dev/null || apt_install g++-mingw-w64-x86-64-posix
     command -v ld.lld >/dev/null || apt_install lld
     # A cross compiler looks for its linker only under this name.

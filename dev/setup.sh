@@ -1,11 +1,21 @@
 #!/usr/bin/env bash
 # What dev/demo.sh and dev/test.sh need, installed only where it is missing: Python with headers,
 # a C++20 compiler, CMake and Ninja, and the checkout's own environment in .venv. Everything that pip
-# can bring comes from pip; only the rest comes from apt, with sudo if need be.
+# can bring comes from pip; only the rest comes from apt, with sudo if need be. On a Mac, the script
+# names the commands that install the rest. It must also work with a Mac's bash 3.2 and BSD tools.
 #
 # demo.sh and test.sh source this file and call the functions. Run by hand, it installs electionlab
 # into .venv; with --edit, it does so for contributors: edits in Python count at once, and the tools
 # that docs/CONTRIBUTING.md names are there.
+#
+# Bash cannot run a script with Windows line endings, except for lines that end in a comment. So
+# every line up to this repair does, also in the scripts that source this file.
+if grep -q $'\r' "${BASH_SOURCE[0]}"; then #
+    echo "== changing the line endings of the scripts in dev/ from CR LF to LF" #
+    find "$(dirname "${BASH_SOURCE[0]}")" -name '*.sh' -exec perl -pi -e 's/\r$//' {} + #
+    grep -q $'\r' "${BASH_SOURCE[0]}" || exec "$BASH" "$0" "$@" #
+    exit 1 #
+fi #
 
 set -euo pipefail
 
@@ -16,6 +26,10 @@ export PIP_DISABLE_PIP_VERSION_CHECK=1
 debian=$root/build/debian
 export PATH="$venv/bin:$root/build/conda/bin:$PATH:$debian/usr/bin"
 export CMAKE_PREFIX_PATH="${CMAKE_PREFIX_PATH:+$CMAKE_PREFIX_PATH:}$debian/usr"
+system=$(uname -s)
+if [ "$system" = Darwin ] && command -v brew >/dev/null; then
+    CMAKE_PREFIX_PATH=$CMAKE_PREFIX_PATH:$(brew --prefix)  # for Catch2
+fi
 
 cores=$(getconf _NPROCESSORS_ONLN)
 cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
@@ -33,9 +47,37 @@ fail() {
     exit 1
 }
 
+case $system in
+MINGW* | MSYS* | CYGWIN*)
+    fail "this script needs Linux or macOS. On Windows, run it in WSL (wsl --install), or install" \
+        "a wheel with pip as docs/guides/installation.md describes."
+    ;;
+esac
+
+# need_linux WHAT: ends the script on a Mac.
+need_linux() {
+    [ "$system" = Linux ] || fail "$1 needs Linux; on a Mac, use a Linux container or virtual machine"
+}
+
+# mac_remedies PACKAGE...: prints the commands that give a Mac what these Debian packages contain.
+mac_remedies() {
+    local package
+    for package in "$@"; do
+        case $package in
+        g++ | clang | libclang-rt-*) echo "  xcode-select --install" ;;
+        python3*) echo "  brew install python" ;;
+        chromium | fonts-*) echo "  brew install --cask google-chrome" ;;
+        *) echo "  brew install $package" ;;
+        esac
+    done | sort -ru  # Homebrew itself needs Xcode's tools, so they come first
+}
+
 # apt_install PACKAGE...: the package lists are fetched again only if the install fails without.
 apt_install() {
     local sudo=()
+    [ "$system" != Darwin ] ||
+        fail "tools are missing or too old. Install them, and start again (brew comes from" \
+            "https://brew.sh):"$'\n'"$(mac_remedies "$@")"
     command -v apt-get >/dev/null ||
         fail "these packages (named as in Debian) are missing, and there is no apt-get: $*"
     if [ "$(id -u)" != 0 ]; then
@@ -237,13 +279,22 @@ setup_test_packages() {
         clang-format import-linter ruff mypy pandas-stubs scipy-stubs types-jsonschema types-tqdm
 }
 
-setup_fuzzer() { [ "$(uname -m)" != x86_64 ] || once fuzzer pip_install atheris; }
+setup_zig() { once zig pip_install ziglang; }
+
+setup_fuzzer() { [ "$system $(uname -m)" != "Linux x86_64" ] || once fuzzer pip_install atheris; }
 
 setup_docs() { once docs pip_install furo myst-nb sphinx sphinx-design optuna; }
 
 setup_packaging() { once packaging pip_install jedi pybind11-stubgen pyright; }
 
-find_chromium() { command -v chromium || command -v chromium-browser || command -v google-chrome; }
+find_chromium() {
+    local candidate
+    for candidate in chromium chromium-browser google-chrome \
+        {,"${HOME:-}"}"/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"; do
+        if command -v "$candidate"; then return; fi
+    done
+    return 1
+}
 
 runs_chromium() { CHROMIUM=$(find_chromium) && "$CHROMIUM" --version >/dev/null 2>&1; }
 
@@ -266,7 +317,7 @@ setup_etcd() {
     at_least 3.4 etcd --version || from_conda_forge etcd || true  # Ubuntu 22.04 has only 3.3
     at_least 3.4 etcd --version ||
         fail "etcd 3.4 or newer is needed on the PATH: apt-get install etcd-server (Debian)," \
-            "brew install etcd (macOS), or conda install -c conda-forge etcd"
+            "or conda install -c conda-forge etcd"
 }
 
 # Debian's Go is too old.

@@ -18,19 +18,21 @@
 #   packaging     the installed package, its stubs, plugins, the CMake install and the benchmarks
 #   mutants       a dozen wrong protocol rules, which the C++ tests must notice
 #   instructions  the pinned instruction counts (valgrind)
+#   macos         a syntax check of the C++ code for macOS 13.3, with Apple's availability marks
 #   browser       the debugger and the site (Chromium)
 #   wasm          rebuilds the WebAssembly engine (emscripten)
 #   servers       real etcd, ZooKeeper and hashicorp/raft (etcd, Java, Go)
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only by name:
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
-
-. "$(dirname "${BASH_SOURCE[0]}")/setup.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
-full=(seeds slow docs accuracy packaging mutants instructions browser wasm servers sanitize)
+full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
+# A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
+linux_only=(instructions servers sanitize golden windows pyodide)
 logs=build/logs
 
 # --- Steps that several groups share --------------------------------------------------------------
@@ -134,6 +136,12 @@ group_instructions() {
     run_pytest -n 0 tests/packaging/test_instructions.py
 }
 
+group_macos() {
+    setup_zig
+    build_with_cpp_tests
+    python dev/cross/macos.py build/test --jobs "$cores"
+}
+
 # These tests often wait for another process, so one more worker keeps the cores busy.
 group_browser() {
     setup_docs
@@ -206,6 +214,18 @@ count_passed() {
         awk '{ n += ($1 == "in" ? $2 : $1) } END { if (n) printf "%d test%s, ", n, (n > 1 ? "s" : "") }'
 }
 
+# On a Mac, `full` leaves out the groups that need Linux, and says so at the end.
+summary=()
+if [ "$system" != Linux ]; then
+    portable=() others=()
+    for name in "${full[@]}"; do
+        if among "$name" "${linux_only[@]}"; then others+=("$name"); else portable+=("$name"); fi
+    done
+    full=("${portable[@]}")
+    summary+=("not run, because they need Linux: ${others[*]}")
+    for name in "$@"; do ! among "$name" "${linux_only[@]}" || need_linux "the group $name"; done
+fi
+
 [ $# -gt 0 ] || set -- "${quick[@]}"
 groups=()
 for name in "$@"; do
@@ -234,7 +254,6 @@ elif [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
     needed_by=sanitize
 fi
 
-summary=()
 failed=0
 for name in "${groups[@]}"; do
     say "$name"

@@ -1,0 +1,139 @@
+"""The scripts in dev/ on a Mac and on Windows, which stand-ins for `uname` and others imitate."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+from collections import Counter
+from pathlib import Path, PurePosixPath
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+BASH = shutil.which("bash") or "bash"
+#: All that the scripts find on the PATH, so there is no Python, compiler or apt-get.
+TOOLS = "awk cat cksum dirname find getconf grep mkdir perl rm sed sort tee"
+
+
+class Machine:
+    """A copy of the scripts, and a PATH that has only basic tools and stand-ins."""
+
+    def __init__(self, folder: Path) -> None:
+        self.home = folder
+        self.checkout = folder / "my checkout"
+        shutil.copytree(ROOT / "dev", self.checkout / "dev")
+        (folder / "bin").mkdir()
+        for tool in TOOLS.split():
+            (folder / "bin" / tool).symlink_to(shutil.which(tool) or tool)
+
+    def stand_in(self, name: str, script: str, folder: str = "bin") -> Path:
+        program = self.home / folder / name
+        program.parent.mkdir(parents=True, exist_ok=True)
+        program.write_text(f"#!/bin/sh\n{script}\n", encoding="utf-8")
+        program.chmod(0o755)
+        return program
+
+    def bash(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        env = {"PATH": str(self.home / "bin"), "HOME": str(self.home)}
+        return subprocess.run(
+            [BASH, *arguments], cwd=self.checkout, env=env, capture_output=True, text=True
+        )
+
+
+@pytest.fixture
+def mac(tmp_path: Path) -> Machine:
+    machine = Machine(tmp_path)
+    machine.stand_in("uname", "echo Darwin")
+    return machine
+
+
+@pytest.mark.parametrize("script", ["dev/demo.sh", "dev/test.sh"])
+def test_a_fresh_mac_is_told_how_to_get_a_compiler_and_python(mac: Machine, script: str) -> None:
+    result = mac.bash(script)
+    assert result.returncode == 1
+    assert result.stderr.split("\n")[1:] == [
+        "  xcode-select --install",
+        "  brew install python",
+        "",
+    ]
+
+
+def test_homebrew_and_chrome_are_found_on_a_mac(mac: Machine) -> None:
+    mac.stand_in("brew", "echo /opt/homebrew")
+    chrome = mac.stand_in("Google Chrome", "", "Applications/Google Chrome.app/Contents/MacOS")
+    result = mac.bash("-c", '. dev/setup.sh; runs_chromium; echo "$CMAKE_PREFIX_PATH:$CHROMIUM"')
+    prefix, found = result.stdout.rstrip().split(":")[-2:]
+    assert prefix == "/opt/homebrew"
+    assert found in (str(chrome), f"/{chrome.relative_to(mac.home)}")  # a real Mac may have one
+
+
+@pytest.mark.parametrize("group", ["instructions", "servers", "windows", "pyodide"])
+def test_a_mac_refuses_a_group_that_needs_linux(mac: Machine, group: str) -> None:
+    result = mac.bash("dev/test.sh", "lint", group)
+    assert result.returncode == 1
+    assert f"{group} needs Linux" in result.stderr
+
+
+def test_full_on_a_mac_runs_the_other_groups_and_names_those_that_need_linux(mac: Machine) -> None:
+    script = mac.checkout / "dev/test.sh"
+    text = script.read_text(encoding="utf-8")
+    names = ["setup_build", *re.findall(r"(?m)^(group_\w+)\(\)", text)]
+    empty = "".join(f"{name}() {{ :; }}\n" for name in names)
+    script.write_text(text.replace("\nsetup_build\n", f"\n{empty}"), encoding="utf-8")
+    result = mac.bash("dev/test.sh", "full")
+    assert (result.returncode, result.stderr) == (0, "")
+    passed = re.findall(r"(?m)^passed: (\w+)", result.stdout)
+    (refused,) = re.findall(r"need Linux: (.*)", result.stdout)
+    assert {"seeds", "browser"} <= set(passed)
+    assert {"instructions", "servers"} <= set(refused.split()) - set(passed)
+
+
+@pytest.mark.parametrize("system", ["MINGW64_NT-10.0-22631", "MSYS_NT-10.0", "CYGWIN_NT-10.0"])
+def test_git_bash_is_sent_to_wsl_or_a_wheel(tmp_path: Path, system: str) -> None:
+    windows = Machine(tmp_path)
+    windows.stand_in("uname", f"echo {system}")
+    result = windows.bash("dev/demo.sh")
+    assert result.returncode == 1
+    assert "WSL" in result.stderr
+    assert "wheel" in result.stderr
+
+
+@pytest.mark.parametrize("command", ["dev/demo.sh", "dev/setup.sh", "dev/test.sh servers"])
+def test_scripts_with_windows_line_endings_repair_themselves(mac: Machine, command: str) -> None:
+    expected = mac.bash(*command.split())
+    scripts = {path: path.read_bytes() for path in mac.checkout.rglob("*.sh")}
+    for path, content in scripts.items():
+        path.write_bytes(content.replace(b"\n", b"\r\n"))
+    result = mac.bash(*command.split())
+    assert (result.returncode, result.stderr) == (expected.returncode, expected.stderr)
+    assert {path: path.read_bytes() for path in scripts} == scripts
+
+
+def test_git_for_windows_checks_files_out_with_unix_line_endings(tmp_path: Path) -> None:
+    def git(*arguments: str) -> None:
+        env = {"PATH": os.environ["PATH"]}
+        command = ["git", "-c", "core.autocrlf=true", *arguments]
+        subprocess.run(command, cwd=tmp_path, env=env, check=True, capture_output=True)
+
+    files = [ROOT / ".gitattributes", ROOT / "dev/demo.sh", ROOT / "tests/golden/engine.txt"]
+    for file in files:
+        shutil.copy(file, tmp_path)
+    git("init")
+    git("add", ".")
+    git("checkout-index", "--all", "--prefix=clone/")
+    for file in files:
+        assert b"\r" not in (tmp_path / "clone" / file.name).read_bytes(), file
+
+
+@pytest.mark.skipif(not (ROOT / ".git").exists(), reason="only git knows which files are tracked")
+def test_windows_and_macos_can_store_every_tracked_file() -> None:
+    files = subprocess.check_output(["git", "ls-files", "-z"], cwd=ROOT, text=True).split("\0")[:-1]
+    paths = {path for file in map(PurePosixPath, files) for path in (file, *file.parents[:-1])}
+    illegal = re.compile(r'(?i)[<>:"\\|?*\x00-\x1f]|[ .]$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)')
+    assert [path for path in paths if illegal.search(path.name)] == []
+    # Windows allows 259 characters, and the folder of the checkout needs some of them.
+    assert [file for file in files if len(file) > 160] == []
+    spellings = Counter(str(path).casefold() for path in paths)
+    assert [name for name, count in spellings.items() if count > 1] == []
