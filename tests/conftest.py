@@ -8,6 +8,17 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 import electionlab as el
+from electionlab._util import system
+
+#: What a test can ask for with ``@pytest.mark.needs(...)``: whether this system has it, and how the
+#: reason for the skip names it. Linux has everything.
+FEATURES = {
+    "threads": (system.HAS_THREADS, "threads"),
+    "processes": (system.HAS_THREADS, "a second process"),
+    "posix": (system.LINUX or system.MACOS, "POSIX signals, pipes, links or permissions"),
+    "linux": (system.LINUX, "Linux"),
+    "libraries": (system.HAS_LIBRARIES, "to build or load a C++ library"),
+}
 
 # Reproducible, and without a database of its own in the checkout: a failure prints its example.
 settings.register_profile(
@@ -25,6 +36,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--rewrite", action="store_true", help="write what the docs' examples print into the docs"
     )
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        for mark in item.iter_markers("needs"):
+            for present, name in map(FEATURES.__getitem__, mark.args):
+                if not present:
+                    item.add_marker(pytest.mark.skip(reason=f"needs {name}"))
 
 
 @pytest.fixture

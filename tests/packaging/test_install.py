@@ -199,7 +199,7 @@ print(json.dumps(said))
     assert said.pop("lines") > 50
     assert len(said.pop("trace")) > 8
     assert said == {
-        name: f"this needs {name}: pip install 'electionlab[{EXTRAS[name]}]'"
+        name: f'this needs {name}: pip install "electionlab[{EXTRAS[name]}]"'
         for name in ("matplotlib", "pandas", "scipy", "pyarrow")
     }
 
@@ -224,7 +224,7 @@ print(json.dumps(errors))
     )
     assert "electionlab.plot" in errors
     for module, (library, message) in errors.items():
-        assert message.endswith(f"pip install 'electionlab[{EXTRAS[library]}]'"), module
+        assert message.endswith(f'pip install "electionlab[{EXTRAS[library]}]"'), module
 
 
 def test_a_function_requires_each_optional_library_that_it_imports() -> None:
@@ -280,7 +280,7 @@ def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
         env={"PYTHONPATH": str(small)},
     )
     assert result.returncode == 2
-    assert result.stderr == "error: this needs matplotlib: pip install 'electionlab[plot]'\n"
+    assert result.stderr == 'error: this needs matplotlib: pip install "electionlab[plot]"\n'
 
 
 def test_each_extra_installs_its_libraries() -> None:

@@ -2,6 +2,8 @@
 
 import importlib
 
+from electionlab._util import system
+
 #: For each optional library, the name of the extra in pyproject.toml that installs it.
 EXTRAS = {
     "anywidget": "notebook",
@@ -25,5 +27,13 @@ def require(library: str) -> None:
     except ModuleNotFoundError as error:
         if error.name != library:
             raise
-        message = f"this needs {library}: pip install 'electionlab[{EXTRAS[library]}]'"
+        if system.BROWSER:
+            # JupyterLite downloads a library when a cell imports it.
+            message = (
+                f"this needs {library}: run `import {library}` in a cell, and if this site does "
+                "not have it, install electionlab on your computer"
+            )
+        else:
+            # Only double quotes work in every shell.
+            message = f'this needs {library}: pip install "electionlab[{EXTRAS[library]}]"'
         raise ModuleNotFoundError(message, name=library) from None

@@ -18,13 +18,13 @@ import math
 import os
 import stat
 import sys
-import time
 import unicodedata
 import zlib
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar, cast
 
 from electionlab import _core
+from electionlab._util import system
 from electionlab._util.validation import path_of
 
 T = TypeVar("T")
@@ -72,8 +72,7 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
     # Check that the path is a regular file before opening it, because merely opening a device can
     # have side effects.
     require_regular_file(os.stat(source), source)
-    flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOCTTY
-    with open(os.open(source, flags), "rb") as file:
+    with open(system.open_descriptor(source, os.O_RDONLY), "rb") as file:
         found = os.fstat(file.fileno())
         require_regular_file(found, source)
         data = file.read(limit + 1) if found.st_size <= limit else b""
@@ -299,7 +298,7 @@ class ReplayLimit:
     def __init__(self, size: int) -> None:
         self._max_s = REPLAY_S + size / REPLAY_BYTES_PER_S
         self._max_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
-        self._began, self._before = time.thread_time(), _memory()
+        self._began, self._before = system.thread_time(), system.used_memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
         """Calls ``work(*args)``, and raises an error if the call exceeds the CPU or memory limit.
@@ -314,24 +313,15 @@ class ReplayLimit:
         Raises:
             UntrustedFileError: The replay has exceeded its time or memory limit.
         """
-        if time.thread_time() - self._began > self._max_s:
+        if system.thread_time() - self._began > self._max_s:
             raise UntrustedFileError(
                 f"its run takes more than {self._max_s:.0f} s, too long for a file of this size"
             )
-        if _memory() - self._before > self._max_bytes:
+        if system.used_memory() - self._before > self._max_bytes:
             raise UntrustedFileError(
                 f"its run takes more than {self._max_bytes / 1e6:.0f} MB, too much for a file of "
                 "this size"
             )
-
-
-def _memory() -> int:
-    """Returns this process's resident memory in bytes, or 0 if that is unknown."""
-    try:
-        with open("/proc/self/statm", "rb") as file:
-            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-    except (OSError, ValueError, IndexError):
-        return 0
 
 
 # --- showing --------------------------------------------------------------------------------------

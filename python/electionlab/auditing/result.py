@@ -155,7 +155,7 @@ class Audit:
 
             png = png_of(self.plot, len(self.members))
         page = report_of(self.headline, self.remarks, self.notes, png, self.changes)
-        path_of("path", path).write_text(page, encoding="utf-8")
+        path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:
         """Writes `trace` as an HTML debugger page.

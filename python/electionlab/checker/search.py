@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import copy
 import dataclasses
-import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from electionlab import _core
+from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab._util.progress import SearchCallback, search_progress
@@ -755,7 +755,7 @@ def check(
         _named("sometimes", sometimes),
         _named("between", between, "two CheckedStates"),
     )
-    cores = os.cpu_count() or 1
+    threads = 0 if threads is None else whole_number("threads", threads, 1, 256)
     request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
     if names is None and not any(conditions) and _promises_nothing(protocol):
         names = ["one_leader_at_a_time"]
@@ -773,7 +773,7 @@ def check(
         "runs": (1000 if search == "walks" else 128) if runs is None else runs,
         "seed": seed,
         "twice": truth("debug", debug),
-        "threads": cores if threads is None else whole_number("threads", threads, 1, 256),
+        "threads": system.usable_threads(threads),
         "stop_at_first": truth("stop_at_first", stop_at_first),
         "invariants": names,
     }

@@ -12,6 +12,7 @@ from typing import Annotated
 import typer
 
 from electionlab import _core
+from electionlab._util import system
 
 #: The folder that contains the compiled engine. In an installed package, this folder also holds the
 #: C++ headers, the static library and the CMake files that a user's protocol is built with.
@@ -56,6 +57,11 @@ def build(
       electionlab build lowest.cpp
       electionlab build lowest.cpp -o build/lowest.so --cxx "clang++ -g"
     """  # noqa: D301
+    if not system.HAS_LIBRARIES:
+        raise ValueError(
+            "a C++ library cannot be built on Windows or in a browser, so write the protocol or "
+            "policy in Python, or use Linux, WSL or macOS"
+        )
     if cmake_dir:
         typer.echo(_FOLDER / "lib/cmake/electionlab_protocol")
         return
@@ -72,8 +78,8 @@ def build(
         [
             *compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-fPIC", "-fvisibility=hidden",
             "-ffp-contract=off", "-isystem", str(_FOLDER / "include"), str(source),
-            str(_FOLDER / "lib/libelectionlab_protocol.a"), "-shared", "-Wl,-z,defs",
-            f"-Wl,--version-script={_FOLDER / 'lib/protocol.map'}", "-o", str(temporary),
+            str(_FOLDER / "lib/libelectionlab_protocol.a"), "-shared",
+            *system.linker_flags(_FOLDER / "lib/protocol.map"), "-o", str(temporary),
         ],
         check=False,
     )  # fmt: skip

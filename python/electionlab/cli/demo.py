@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib.util
 import math
-import shlex
 import shutil
 import sys
 import sysconfig
@@ -14,6 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from electionlab._core import __version__
+from electionlab._util import system
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.protocols.catalog import PROTOCOLS, make_protocol
 from electionlab.studies import fig16
@@ -63,7 +63,7 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
     _print_part("1. Raft elects a leader, loses it, and elects another", tell_failover(cluster))
     cluster.trace.to_html(out / "election.html")
     if not (out / "first.py").exists():
-        (out / "first.py").write_text(SCRIPT.format(seed=seed), encoding="utf-8")
+        (out / "first.py").write_text(SCRIPT.format(seed=seed), encoding="utf-8", newline="\n")
 
     _print_part(
         "2. The network splits into {1, 2, 3} and {4, 5} while node 5 leads",
@@ -204,7 +204,7 @@ def as_expected(cluster: Cluster, elections: list[str]) -> bool:
 
 def next_steps(out: Path) -> dict[str, str]:
     """Returns shell commands by their purpose. They work in the current folder and environment."""
-    python = _program("python") or shlex.quote(sys.executable)
+    python = _program("python") or system.shell_word(sys.executable)
     lab = _program("electionlab") or f"{python} -m electionlab"
     steps = {
         "script it": f"{python} {_short(out / 'first.py')}",
@@ -214,7 +214,7 @@ def next_steps(out: Path) -> dict[str, str]:
         "every event": f"{lab} demo --full",
     }
     if not all(map(importlib.util.find_spec, ("matplotlib", "pandas"))):
-        steps["every event"] += "  # after: pip install 'electionlab[plot,sweep]'"
+        steps["every event"] += '  # after: pip install "electionlab[plot,sweep]"'
     if TOUR.exists():
         jupyter = _program("jupyter-lab")
         steps["in a notebook"] = f"{jupyter} {TOUR}" if jupyter else "cat notebooks/README.md"
@@ -223,13 +223,13 @@ def next_steps(out: Path) -> dict[str, str]:
 
 def _program(name: str) -> str | None:
     """Returns how to start a program of this Python environment, which may not be on the PATH."""
-    path = Path(sysconfig.get_path("scripts"), name)
-    if not path.exists():
+    path = shutil.which(name, path=sysconfig.get_path("scripts"))
+    if path is None:
         return None
-    return name if shutil.which(name) == str(path) else _short(path)
+    return name if shutil.which(name) == path else _short(Path(path))
 
 
 def _short(path: Path) -> str:
     """Returns a path for the shell. It is relative if the file is below the current folder."""
     here = Path.cwd()
-    return shlex.quote(str(path.relative_to(here) if path.is_relative_to(here) else path))
+    return system.shell_word(str(path.relative_to(here) if path.is_relative_to(here) else path))

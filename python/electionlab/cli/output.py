@@ -114,7 +114,11 @@ def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
 def write_table(path: Path | None, frame: Callable[[], pd.DataFrame]) -> None:
     """Writes the table to the --csv file, if there is one."""
     if path is not None:
-        write_file("csv", path, lambda to: _for_spreadsheets(frame()).to_csv(to, index=False))
+        write_file(
+            "csv",
+            path,
+            lambda to: _for_spreadsheets(frame()).to_csv(to, index=False, lineterminator="\n"),
+        )
 
 
 def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:

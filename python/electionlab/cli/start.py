@@ -261,7 +261,7 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
         if actual == text:
             verdict = "holds"
         elif rewrite:
-            file.write_text(actual, encoding="utf-8")
+            file.write_text(actual, encoding="utf-8", newline="\n")
             verdict = "rewritten"
         else:
             differing = True

@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util import system
 from electionlab._util.untrusted import log_tail, new_lines
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.logs.events import Format, LogEvent
@@ -69,6 +70,9 @@ class RealCluster(ABC):
         endpoints: Sequence[str] | None = None,
         write_delay_ms: float | None = None,
     ) -> None:
+        # Watching servers that already run needs only threads and sockets.
+        if endpoints is None or not system.HAS_THREADS:
+            discovery.require_linux()
         if endpoints is not None:
             discovery.check_endpoints(endpoints)
             nodes, partitions = len(endpoints), False

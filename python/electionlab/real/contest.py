@@ -177,6 +177,7 @@ class Contest:
         endpoints: Sequence[str] | None = None,
         path: str | None = None,
     ) -> None:
+        discovery.require_linux()
         if (cluster is None) == (endpoints is None):
             raise ValueError(
                 "endpoints: give either a cluster or the endpoints of existing servers"

@@ -57,7 +57,7 @@ class HashicorpCluster(RealCluster):
         self.election_ms = whole_number("election_ms", election_ms, 10, 60_000)
         self.pre_vote, self.json_logs = bool(pre_vote), bool(json_logs)
         self._program = golang.build(_SOURCE)
-        version = re.findall(r"hashicorp/raft v(\S+)", (_SOURCE / "go.mod").read_text())[0]
+        version = re.findall(r"hashicorp/raft v(\S+)", (_SOURCE / "go.mod").read_text("utf-8"))[0]
         self.system |= {
             "server": f"hashicorp/raft {version}",
             "election_ms": self.election_ms,

@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import os
 import queue
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from concurrent.futures import Executor, Future
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util import system
 from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
@@ -179,18 +179,18 @@ def size_of(columns: Columns) -> int:
     return len(columns["measured"])
 
 
-class _Threads(ThreadPoolExecutor):
-    """The local thread pool. Its threads run in parallel, because the engine releases the GIL."""
-
-
 def _is_dask(executor: Any) -> bool:
     return hasattr(executor, "get_executor") and hasattr(executor, "scheduler_info")
+
+
+def _can_submit(executor: Any) -> bool:
+    return callable(getattr(executor, "submit", None))
 
 
 def _workers(executor: Any) -> int:
     if _is_dask(executor):
         return max(1, int(sum(executor.ncores().values())))
-    return int(getattr(executor, "_max_workers", None) or os.cpu_count() or 1)
+    return int(getattr(executor, "_max_workers", None) or system.usable_threads())
 
 
 class Runner:
@@ -210,21 +210,25 @@ class Runner:
         self._measures = measures
         self._ended: queue.SimpleQueue[Future[tuple[Columns, float]]] = queue.SimpleQueue()
         self._pending: dict[Any, tuple[Progress, int, int, int]] = {}
-        self._own = executor is None
-        if executor is None:
-            self.slots = threads or os.cpu_count() or 1
-            self._pool: Executor = _Threads(self.slots, thread_name_prefix="sweep")
-        elif _is_dask(executor):
-            self.slots = 2 * _workers(executor)
-            self._pool = executor.get_executor(pure=False, retries=MAX_RETRIES)
-        elif isinstance(executor, Executor) or callable(getattr(executor, "submit", None)):
-            self.slots = 2 * _workers(executor)
-            self._pool = executor
-        else:
+        if executor is not None and not (_is_dask(executor) or _can_submit(executor)):
             raise ValueError(
                 f"executor={executor!r}: must be a concurrent.futures.Executor, a "
                 "distributed.Client, or None for threads"
             )
+        if executor is not None and not system.HAS_THREADS:
+            system.warn_of_one_core("executor", executor)
+            executor = None
+        self._own = executor is None
+        if executor is None:
+            self.slots = system.usable_threads(threads)
+            # The threads run in parallel, because the engine releases the GIL.
+            self._pool: Executor = system.thread_pool(self.slots, "sweep")
+        elif _is_dask(executor):
+            self.slots = 2 * _workers(executor)
+            self._pool = executor.get_executor(pure=False, retries=MAX_RETRIES)
+        else:
+            self.slots = 2 * _workers(executor)
+            self._pool = executor
         self.wanted_s = LONG_S if saving or not self._own else SHORT_S
 
     @property

@@ -8,7 +8,6 @@ reopened.
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import json
 import os
@@ -20,6 +19,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util import system
 from electionlab._util.untrusted import (
     MAX_BYTES,
     UntrustedFileError,
@@ -132,9 +132,10 @@ class Journal:
                 require_regular_file(path.stat(), path)
             except UntrustedFileError as error:
                 raise self._refuse(str(error)) from None
-        self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+        self._file = system.open_descriptor(path, os.O_RDWR | os.O_CREAT)
         try:
-            self._lock()
+            if not system.try_lock(self._file):
+                raise self._refuse("is in use by another process")
             self._chunks = list(self._read(dict(identity)))
         except BaseException as error:
             os.close(self._file)
@@ -142,12 +143,6 @@ class Journal:
             if damage and not isinstance(error, JournalError):
                 raise self._refuse(f"was altered: {shown(repr(error))}") from None
             raise
-
-    def _lock(self) -> None:
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            raise JournalError(f"save={str(self.path)!r}: is in use by another process") from None
 
     def _refuse(self, why: str) -> JournalError:
         return JournalError(f"save={str(self.path)!r}: {why}")
@@ -157,19 +152,21 @@ class Journal:
 
         If the file ends with an incomplete record, that record is then removed from the file.
         """
-        if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
+        if not _MAGIC.startswith(os.read(self._file, len(_MAGIC))):
             raise self._refuse("is not a sweep journal")
         status = os.fstat(self._file)
-        if status.st_size > MAX_BYTES + 1000 * 512 * status.st_blocks:
+        if status.st_size > MAX_BYTES + 1000 * system.stored_bytes(status):
             raise self._refuse("was altered: it is a sparse file that holds almost no data")
-        data = memoryview(self.path.read_bytes())
+        with open(self._file, "rb", buffering=0, closefd=False) as file:
+            file.seek(0)
+            data = memoryview(file.readall())
         first = _record_at(data, 0)
         if first is None:
             self._refuse_later_records(data, 1)
             # Start from scratch, because the file is new or its first record is incomplete.
-            os.ftruncate(self._file, 0)
+            self._truncate(0)
             self._append(_record({"identity": identity}, {}))
-            self._sync_folder()
+            system.sync_folder(self.path.parent)
             return
         about, _, at = first
         found = about.get("identity")
@@ -186,8 +183,7 @@ class Journal:
                 raise ValueError(f"point={point!r}: must be text")
             yield point, start, count, _columns(about, payload, count)
             at = after
-        os.ftruncate(self._file, at)
-        os.lseek(self._file, at, os.SEEK_SET)
+        self._truncate(at)
 
     def _refuse_later_records(self, data: memoryview, at: int) -> None:
         """Raises an error if another journal record follows the damaged one.
@@ -197,12 +193,9 @@ class Journal:
         if _MAGIC in bytes(data[at:]):
             raise self._refuse("was altered: a chunk in the middle is damaged")
 
-    def _sync_folder(self) -> None:
-        folder = os.open(self.path.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+    def _truncate(self, size: int) -> None:
+        os.ftruncate(self._file, size)
+        os.lseek(self._file, size, os.SEEK_SET)
 
     def _append(self, record: bytes) -> None:
         view = memoryview(record)

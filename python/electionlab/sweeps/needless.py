@@ -9,15 +9,14 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import os
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import numpy as np
 
 from electionlab import _core
+from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.validation import (
@@ -472,7 +471,7 @@ class _Sampler:
             return _core.sample_silences(name, protocol.nodes, options, self.config, request | own)
 
         first, parts = self._first + self.trials, np.array_split(np.arange(size), 4)
-        with ThreadPoolExecutor(os.cpu_count()) as pool:
+        with system.thread_pool(system.usable_threads()) as pool:
             found = list(pool.map(run, range(4), parts))
         for runs, (weight, leaderless, chosen) in zip(parts, found, strict=True):
             weights.append(weight)

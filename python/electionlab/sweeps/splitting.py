@@ -8,7 +8,6 @@ from __future__ import annotations
 import dataclasses
 import functools
 import math
-import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent import futures
 from contextlib import contextmanager
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from electionlab import _core
+from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, counted
@@ -213,7 +213,7 @@ def tail(
     particles = whole_number("particles", particles, 100, 10**6)
     most = whole_number("max_repetitions", max_repetitions, _MIN_REPETITIONS, 10**6)
     seed = whole_number("seed", seed, 0, 2**63 - 1)
-    threads = whole_number("threads", threads, 0, 1024) or os.cpu_count() or 1
+    threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
     experiment = _experiment(protocol, experiment)
     ending = experiment.replaced(until=_UNTIL[measure], horizon_ms=above_ms)
     (point,) = make_points(
@@ -308,15 +308,17 @@ def _splitter(
     def run(
         levels_ms: list[float], numbers: range, on_progress: Callable[[int], object]
     ) -> list[_Repetition]:
-        running = [pool.submit(repeat, levels_ms, number) for number in numbers]
-        for finished, future in enumerate(running):
+        running = (pool.submit(repeat, levels_ms, number) for number in numbers)
+        done: list[_Repetition] = []
+        # Without threads, `submit` does the work, so progress must be reported between its calls.
+        for future in list(running) if system.HAS_THREADS else running:
             while not futures.wait([future], POLL_S).done:
-                on_progress(finished)
-            future.result()
-        on_progress(len(running))
-        return [future.result() for future in running]
+                on_progress(len(done))
+            done.append(future.result())
+            on_progress(len(done))
+        return done
 
-    pool = futures.ThreadPoolExecutor(threads)
+    pool = system.thread_pool(threads)
     try:
         yield run
     finally:

@@ -779,7 +779,7 @@ class Trace:
             return str(target)
         text = plot.animation_svg(self, **options)
         if target is not None:
-            target.write_text(text, encoding="utf-8")
+            target.write_text(text, encoding="utf-8", newline="\n")
         return text
 
     def plot_roles(

@@ -13,6 +13,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from electionlab._util import system
 from electionlab.real.harness import zookeeper_auth
 from electionlab.real.harness.install import NotInstalledError, zookeeper_folder
 
@@ -47,6 +48,19 @@ class ZooKeeper:
     java_version: str
 
 
+def require_linux() -> None:
+    """Checks that this system can start and control real servers and their clients.
+
+    Raises:
+        NotInstalledError: This system is not Linux.
+    """
+    if not system.LINUX:
+        raise NotInstalledError(
+            "real servers can be started only on Linux, so use WSL or a Linux container, or read "
+            "recorded results with electionlab.real.Measured.load"
+        )
+
+
 def _output(*argv: str) -> str:
     try:
         done = subprocess.run(
@@ -66,12 +80,12 @@ def etcd(program: str | None = None) -> Etcd:
     Raises:
         NotInstalledError: etcd was not found.
     """
+    require_linux()
     found = program or os.environ.get("ELECTIONLAB_ETCD") or shutil.which("etcd")
     if not found:
         raise NotInstalledError(
-            "etcd is not on the PATH. Install it with `apt-get install etcd-server` (Debian), "
-            "`brew install etcd` (macOS) or `conda install -c conda-forge etcd`, or set "
-            "$ELECTIONLAB_ETCD to the program"
+            "etcd is not on the PATH. Install it with `apt-get install etcd-server` (Debian) or "
+            "`conda install -c conda-forge etcd`, or set $ELECTIONLAB_ETCD to the program"
         )
     return Etcd(found, _etcd_version(found))
 
@@ -95,6 +109,7 @@ def zookeeper(folder: str | None = None) -> ZooKeeper:
     Raises:
         NotInstalledError: ZooKeeper or Java was not found.
     """
+    require_linux()
     java = shutil.which("java")
     if java is None:
         raise NotInstalledError(
@@ -126,7 +141,7 @@ def _java_version(java: str) -> str:
 
 def machine() -> str:
     """Describes this machine's operating system and processors, for traces and measurements."""
-    return f"{platform.system()} {platform.machine()}, {os.cpu_count()} processors"
+    return f"{platform.system()} {platform.machine()}, {system.usable_threads()} processors"
 
 
 def check_endpoints(endpoints: Sequence[str]) -> None:
@@ -157,7 +172,7 @@ def require_kazoo() -> None:
         NotInstalledError: kazoo is missing.
     """
     if importlib.util.find_spec("kazoo") is None:
-        raise NotInstalledError("kazoo is not installed: pip install 'electionlab[real]'")
+        raise NotInstalledError('kazoo is not installed: pip install "electionlab[real]"')
 
 
 def credentials() -> dict[str, str]:

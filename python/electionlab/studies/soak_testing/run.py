@@ -17,12 +17,12 @@ import os
 import random
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from electionlab._core import run_scenario
+from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, counted, show_status
@@ -375,7 +375,7 @@ def _play(
     failures: list[Failure] = []
     runs = broken = limited = 0
     hours = agreed_ms = bound_ms = 0.0
-    with ThreadPoolExecutor(threads) as pool:
+    with system.thread_pool(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
         while (injected := _total(faults)) < wanted:
             if not injected and runs >= MAX_BATCH * each:
@@ -445,7 +445,7 @@ def soak(
         raise ValueError(f"kinds={kinds!r}: must be some of {', '.join(KINDS)}")
     wanted = whole_number("faults", faults, 1)
     max_failures = whole_number("max_failures", max_failures, 0)
-    threads = whole_number("threads", threads, 0, 1024) or os.cpu_count() or 1
+    threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
     if isinstance(protocols[0], UserProtocol):
         threads = 1
     folder = None if save is None else Path(path_of("save", save))
@@ -462,7 +462,9 @@ def soak(
         for failure in found.failures:
             folder.mkdir(parents=True, exist_ok=True)
             name = f"{protocols[0].name}_{failure.broken}_{failure._schedule.seed}_{failure._trial}"
-            (folder / f"{name}.scenario").write_text(failure.scenario, encoding="utf-8")
+            (folder / f"{name}.scenario").write_text(
+                failure.scenario, encoding="utf-8", newline="\n"
+            )
     return found
 
 
