@@ -25,3 +25,70 @@ jobs:
           persist-credentials: false
       - run: bash dev/test.sh
       - run: bash dev/test.sh full
+
+  cross:
+    name: Group ${{ matrix.group }} on Ubuntu
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [windows, pyodide]
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash dev/test.sh "$GROUP"
+        env:
+          GROUP: ${{ matrix.group }}
+      - if: ${{ !cancelled() }} # real Windows may pass a test that Wine fails
+        uses: actions/upload-artifact@v6
+        with:
+          name: wheel-${{ matrix.group }}
+          path: build/wheels/*.whl
+
+  macos:
+    name: Quick tests on macOS
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: /bin/bash dev/test.sh # Apple's bash 3.2
+
+  msvc:
+    name: Quick Python tests on Windows, built with MSVC
+    runs-on: windows-2025
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: pip install --constraint dev/requirements-test.txt ".[test]"
+      - run: python -m pytest -n auto -m "not slow"
+
+  mingw:
+    name: Quick Python tests on Windows, with the MinGW wheel
+    needs: cross
+    if: ${{ !cancelled() }}
+    runs-on: windows-2025
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13" # that of `dev/test.sh windows`
+      - uses: actions/download-artifact@v6
+        with:
+          name: wheel-windows
+          path: dist
+      - run: pip install --no-index --no-deps --find-links dist electionlab
+      - run: pip install --constraint dev/requirements-test.txt "electionlab[test]"
+      - run: python -m pytest -n auto -m "not slow"

@@ -18,38 +18,48 @@ concurrency:
 
 jobs:
   wheels:
-    name: Wheels on ${{ matrix.os }}
+    name: Wheels for ${{ matrix.platform }} on ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+        include:
+          - { platform: linux, os: ubuntu-24.04 }
+          - { platform: linux, os: ubuntu-24.04-arm }
+          - { platform: macos, os: macos-15 }
+          - { platform: macos, os: macos-15-intel }
+          - { platform: pyodide, os: ubuntu-24.04 }
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: pypa/cibuildwheel@v4.3.5
+      - uses: pypa/cibuildwheel@v4.4.0
+        env:
+          CIBW_PLATFORM: ${{ matrix.platform }}
       - uses: actions/upload-artifact@v6
         with:
-          name: wheels-${{ matrix.os }}
+          name: wheels-${{ matrix.platform }}-${{ matrix.os }}
           path: wheelhouse/*.whl
 
-  source:
-    name: Source archive
+  windows:
+    name: Source archive, and wheels for Windows with MinGW
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: pipx run build --sdist
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash dev/release.sh windows
       - uses: actions/upload-artifact@v6
         with:
-          name: source
-          path: dist/*.tar.gz
+          name: source-and-windows
+          path: |
+            dist/*.tar.gz
+            dist/*.whl
 
   publish:
     name: Publish
-    needs: [wheels, source]
+    needs: [wheels, windows]
     if: github.event_name == 'release'
     runs-on: ubuntu-24.04
     environment: pypi
