@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Runs Python in Pyodide under node. Other scripts source this file after dev/cross.sh.
+
+# The folder from which `pyodide_python` imports packages. `install_in_pyodide` sets it.
+pyodide_packages=$root/build/pyodide-packages
+
+# pip would evaluate markers such as sys_platform for this machine, but uv does so for Pyodide.
+setup_pyodide_tests() {
+    setup_pyodide
+    once uv pip_install uv
+}
+
+# install_in_pyodide FOLDER WHEEL [PACKAGE...]: empties the folder, and installs the wheel, its
+# dependencies and the other packages into it.
+install_in_pyodide() {
+    setup_pyodide_tests
+    say "installing for Pyodide: ${2##*/} ${*:3}"
+    rm -rf "$1"
+    mkdir -p "$1"
+    pyodide_packages=$(cd "$1" && pwd -P)
+    "$venv/bin/python" -m uv pip install -q --target "$1" --link-mode copy --only-binary :all: \
+        --python-version "$pyodide_python" --python-platform "wasm32-${pyodide_platform%_wasm32}" \
+        -c "$root/dev/requirements-test.txt" "${@:2}"
+}
+
+# pyodide_python (SCRIPT | -m MODULE | -c CODE) [ARGUMENT...]: runs Python in Pyodide, and returns
+# its exit code. It sees the checkout, the current folder and the packages that were last installed.
+pyodide_python() {
+    "$tools/emscripten/bin/node" "$root/dev/cross/pyodide_python.mjs" \
+        "$tools/node_modules/pyodide" "$pyodide_packages" "$root" "$@"
+}
