@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import electionlab as el
+from electionlab._util import system
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -17,6 +18,19 @@ FAIL_OVER: list[Any] = [cls for cls in el.protocols.PROTOCOLS.values() if cls.ab
 ELECT_ONCE: list[Any] = [
     cls for cls in el.protocols.PROTOCOLS.values() if not cls.about["fails_over"]
 ]
+
+
+def peak_memory() -> int:
+    """The most memory that this process has ever used, in bytes."""
+    if system.BROWSER:
+        return system.used_memory()
+    if system.WINDOWS:
+        import psutil
+
+        return int(psutil.Process().memory_info().peak_wset)
+    import resource
+
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if system.MACOS else 1024)
 
 
 def whole_state(cluster: el.Cluster) -> dict[str, Any]:

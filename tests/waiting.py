@@ -7,6 +7,7 @@ import os
 import re
 import select
 import signal
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
@@ -37,16 +38,34 @@ def read_until(descriptor: int, pattern: str) -> None:
 
 
 @contextlib.contextmanager
-def interrupted_by(number: int, after_cpu_s: float = 0) -> Iterator[None]:
-    """Makes a signal raise KeyboardInterrupt, as Ctrl-C does.
-
-    If ``after_cpu_s`` is given, SIGPROF arrives after that much CPU time. The process has then done
-    the same amount of work however busy the machine is.
-    """
-    before = signal.signal(number, signal.default_int_handler)
-    signal.setitimer(signal.ITIMER_PROF, after_cpu_s)
+def ctrl_c_raises() -> Iterator[None]:
+    """Makes SIGINT raise KeyboardInterrupt, although a shell ignores it in the background."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         yield
     finally:
-        signal.setitimer(signal.ITIMER_PROF, 0)
-        signal.signal(number, before)
+        signal.signal(signal.SIGINT, before)
+
+
+@contextlib.contextmanager
+def ctrl_c_after(cpu_s: float) -> Iterator[None]:
+    """Raises SIGINT from a second thread, as Windows does at Ctrl-C.
+
+    It waits for CPU time, so the process has done the same work however busy the machine is.
+    """
+    due, ended = time.process_time() + cpu_s, threading.Event()
+
+    def press() -> None:
+        while not ended.wait(0.01):
+            if time.process_time() >= due:
+                signal.raise_signal(signal.SIGINT)
+                return
+
+    with ctrl_c_raises():
+        thread = threading.Thread(target=press)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()

@@ -69,7 +69,7 @@ def replaced(files: Files, old: str, new: str) -> Files:
 
 @pytest.mark.parametrize("name", CAPTURES)
 def test_the_audit_names_the_injected_faults(name: str) -> None:
-    for row in (LOGS / name / "faults.txt").read_text().splitlines()[1:]:
+    for row in (LOGS / name / "faults.txt").read_text("utf-8").splitlines()[1:]:
         fault, began, leader, term = row.split()
         change = next(change for change in whole(name).changes if change.term > int(term))
         assert change.cause == LOOK_ALIKE.get((name.split("-")[0], fault), TRUE_CAUSES[fault]), row
@@ -193,6 +193,7 @@ def test_a_prefix_that_differs_in_every_line_is_not_taken_for_a_host_name(tmp_pa
     assert facts(audit_of(files, tmp_path)) == facts(whole("etcd-3.4"))
 
 
+@pytest.mark.needs("posix")
 def test_utf_16_is_read_from_a_process_substitution() -> None:
     data = gzip.compress("\r\n".join(files_of("example")["member1.log"]).encode("utf-16"))
     source, sink = os.pipe()
@@ -295,11 +296,16 @@ def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
     out = {name: tmp_path / name for name in ("html", "debugger", "csv", "save")}
     result = CliRunner().invoke(app, ["audit", str(logs), *(f"--{n}={p}" for n, p in out.items())])
     assert result.exit_code == 0, result.output
-    for text in (result.stdout, str(audit), out["html"].read_text(), out["csv"].read_text()):
+    for text in (
+        result.stdout,
+        str(audit),
+        out["html"].read_text("utf-8"),
+        out["csv"].read_text("utf-8"),
+    ):
         assert "\\x1b]0;\\u202e" in text
         assert text.replace("\n", "").isprintable()
-    assert "<blink" not in out["html"].read_text() + out["debugger"].read_text()
-    assert ",=" not in out["csv"].read_text()
+    assert "<blink" not in out["html"].read_text("utf-8") + out["debugger"].read_text("utf-8")
+    assert ",=" not in out["csv"].read_text("utf-8")
     assert el.Trace.load(out["save"]).hash == audit.trace.hash
 
 
@@ -346,7 +352,7 @@ def test_bad_input_says_what_is_wrong(tmp_path: Path) -> None:
         with pytest.raises(ValueError, match=message):
             audit_of(files, tmp_path)
     with pytest.raises(ValueError, match="must be a regular file"):
-        el.audit("/dev/zero")
+        el.audit(os.devnull)
     with pytest.raises(ValueError, match="election_timeout_ms=0"):
         el.audit(example=True, election_timeout_ms=0)
 

@@ -141,6 +141,7 @@ PROGRESS_LINE = r"([2-9]|\d\d)(,\d{3})+ states, depth \d+, frontier [\d,]+, [\d.
 
 
 @pytest.mark.slow
+@pytest.mark.needs("posix")
 def test_ctrl_c_ends_a_check_with_a_partial_result(
     long_check: tuple[subprocess.Popen[str], int],
 ) -> None:
@@ -156,12 +157,13 @@ def test_ctrl_c_ends_a_check_with_a_partial_result(
 
 
 @pytest.mark.slow
+@pytest.mark.needs("linux")
 def test_a_killed_check_leaves_nothing_behind(
     long_check: tuple[subprocess.Popen[str], int], tmp_path: Path
 ) -> None:
     process, terminal = long_check
     read_until(terminal, PROGRESS_LINE)
-    children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text()
+    children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("utf-8")
     assert children == ""
     process.kill()
     assert process.wait(DEADLINE_S) == -signal.SIGKILL
@@ -584,7 +586,7 @@ def test_the_fault_matrix_names_a_bad_argument() -> None:
 def test_the_fault_matrix_runs_from_the_command_line() -> None:
     printed = call("study", "matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
     assert "breaks: 14" in printed
-    assert Path("m.csv").read_text().startswith("row,protocol,invariant,condition,verdict")
+    assert Path("m.csv").read_text("utf-8").startswith("row,protocol,invariant,condition,verdict")
     cells = document("study", "matrix", "bully", "--under", "pause")["cells"]
     assert [cell["steps"] for cell in cells] == [14]
     assert call("study", "matrix", "bully", "--under", "pause", "--markdown").stdout.startswith(

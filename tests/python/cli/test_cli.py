@@ -334,6 +334,7 @@ def test_a_usage_error_prints_one_line_and_exits_with_2(arguments: str, message:
     assert not list(Path().iterdir())  # nothing half done is left
 
 
+@pytest.mark.needs("linux")
 def test_a_full_disk_is_reported() -> None:
     line = refused("study", "fig16", "--trials", "2", "--curves", "150-300", "--csv", "/dev/full")
     assert line == "--csv '/dev/full': No space left on device"
@@ -414,6 +415,7 @@ def test_a_closed_pipe_is_no_error() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.needs("posix")
 def test_ctrl_c_keeps_the_finished_trials() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "study", "fig16", "--trials", "3000000", "--curves",

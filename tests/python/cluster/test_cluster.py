@@ -21,7 +21,7 @@ import pytest
 
 import electionlab as el
 from tests.support import ENGINE, messages_in_flight, settled, whole_state
-from tests.waiting import DEADLINE_S, interrupted_by, read_until, wait_until
+from tests.waiting import DEADLINE_S, ctrl_c_after, ctrl_c_raises, read_until, wait_until
 
 # --- running --------------------------------------------------------------------------------------
 
@@ -598,9 +598,9 @@ def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
         try:
             return {wait_until(functools.partial(refusal, call), "it is refused") for call in calls}
         finally:
-            signal.raise_signal(signal.SIGUSR1)
+            signal.raise_signal(signal.SIGINT)
 
-    with interrupted_by(signal.SIGUSR1), ThreadPoolExecutor(1) as pool:
+    with ctrl_c_raises(), ThreadPoolExecutor(1) as pool:
         with contextlib.suppress(KeyboardInterrupt):
             refusals = pool.submit(try_every_call)
             cluster.run(max_events=10**12)
@@ -618,9 +618,10 @@ def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
     ],
     ids=["recorded", "unrecorded", "large"],
 )
+@pytest.mark.needs("threads")
 def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
     cluster = make()
-    with interrupted_by(signal.SIGPROF, after_cpu_s=0.25), pytest.raises(KeyboardInterrupt):
+    with ctrl_c_after(cpu_s=0.25), pytest.raises(KeyboardInterrupt):
         cluster.run(max_events=10**9)
     events = cluster.event_count
     assert 0 < events < 10**9
@@ -631,6 +632,7 @@ def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
         assert cluster.event_count == events - 10
 
 
+@pytest.mark.needs("posix")
 def test_ctrl_c_interrupts_a_script() -> None:
     program = """
         import signal

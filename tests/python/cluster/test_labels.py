@@ -42,7 +42,7 @@ def test_labels_change_only_the_names_in_a_run(name: str, tmp_path: Path) -> Non
     assert named.leader == sorted(NAMES)[numbered.leader - 1]
     assert not re.search(r"\b(nodes?|follows) \d", f"{named.trace} {named.explain()}")
     named.trace.save(tmp_path / "run.jsonl")
-    rows = map(json.loads, (tmp_path / "run.jsonl").read_text().splitlines()[1:-1])
+    rows = map(json.loads, (tmp_path / "run.jsonl").read_text("utf-8").splitlines()[1:-1])
     used = {row.get(key) for row in rows for key in ("node", "peer", "leader")}
     assert set(NAMES) <= used <= {None, *named.labels}
     for copy in (el.Cluster.load(tmp_path / "run.jsonl"), pickle.loads(pickle.dumps(named))):

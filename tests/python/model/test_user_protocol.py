@@ -7,7 +7,6 @@ import dataclasses
 import math
 import pickle
 import random
-import resource
 import sys
 import threading
 import traceback
@@ -22,7 +21,7 @@ import pytest
 import electionlab as el
 from tests.python.cluster.random_actions import some_action
 from tests.python.model.python_protocols import LeaseElection, PythonBully, PythonRaft
-from tests.support import rows, settled, whole_state
+from tests.support import peak_memory, rows, settled, whole_state
 
 COMPARED = ("step", "time_ns", "kind", "node", "peer", "message", "message_kind", "role", "leader",
             "epoch", "reason", "action", "other_ns", "timer", "fields")  # fmt: skip
@@ -1029,11 +1028,10 @@ def test_unrecorded_notes_do_not_accumulate() -> None:
 
     cluster = el.Cluster(Talker(1), seed=1, record=False)
     cluster.run_for(20)
-    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    before = peak_memory()
     cluster.run_for(200)
     assert cluster.node(1).memory == [220]
-    # The notes total 200 MB. ru_maxrss counts KiB, or bytes on macOS.
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 100_000
+    assert peak_memory() - before < 100_000_000  # the notes total 200 MB
 
 
 class ZeroDelayTimer(el.UserProtocol):

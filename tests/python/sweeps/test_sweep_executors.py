@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import multiprocessing
 import os
-import signal
 import warnings
 from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
@@ -103,6 +102,7 @@ def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) ->
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         import dask.config
+        import psutil
         from distributed import Client, LocalCluster
 
         killed: list[int] = []
@@ -126,7 +126,7 @@ def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) ->
             def kill(done: int, planned: int) -> None:
                 if not killed and done > planned // 8:
                     killed.append(next(iter(workers.values())))
-                    os.kill(killed[0], signal.SIGKILL)
+                    psutil.Process(killed[0]).kill()
 
             path = tmp_path / "run.journal"
             far = run(executor=client, progress=kill, save=path, trials=6_000)

@@ -126,6 +126,7 @@ for line in sys.stdin:
 
 
 @pytest.mark.slow
+@pytest.mark.needs("posix")
 def test_a_killed_sweep_resumes_to_the_same_result(tmp_path: Path) -> None:
     path, script = tmp_path / "run.journal", tmp_path / "killer.py"
     script.write_text(KILLER)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -142,7 +143,8 @@ def reworded_engine(folder: Path) -> Path:
         # The end stays, because the linker may have let another string share it.
         data = data.replace(old, new + old[len(new) :])
     (folder / module.name).write_bytes(data)
-    (folder / "lib").symlink_to(module.parent / "lib")  # holds the hash that trace files name
+    (folder / "lib").mkdir()
+    shutil.copy(module.parent / "lib/source_hash.txt", folder / "lib")  # trace files name it
     return folder / module.name
 
 

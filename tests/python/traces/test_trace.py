@@ -124,7 +124,7 @@ def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
     for seed in range(3):
         cluster = busy_cluster(protocol, seed)
         cluster.trace.save(tmp_path / "run.jsonl")
-        lines = [json.loads(x) for x in (tmp_path / "run.jsonl").read_text().splitlines()]
+        lines = [json.loads(x) for x in (tmp_path / "run.jsonl").read_text("utf-8").splitlines()]
         header.validate(lines[0])
         for line in lines[1:-1]:
             row.validate(line)

@@ -6,7 +6,6 @@ import gzip
 import hashlib
 import json
 import os
-import signal
 import socket
 import subprocess
 import sys
@@ -19,13 +18,14 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import _core
-from electionlab._util import untrusted
+from electionlab._util import system, untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli import app
 from electionlab.real.calibration.result import Measured
 from electionlab.sweeps.result import Sweep
 from electionlab.traces.observed import Recorder
-from tests.waiting import interrupted_by
+from tests.support import ROOT
+from tests.waiting import ctrl_c_after
 
 
 def _command(name: str, *more: str) -> Callable[[Path], object]:
@@ -44,10 +44,8 @@ def _grade(path: Path) -> None:
 
 
 def _scenario(path: Path) -> None:
-    """`run` recognizes a scenario by its suffix, so the file gets a second name."""
-    link = path.with_name(f"{path.name}.scenario")
-    link.symlink_to(path)
-    _command("run")(link)
+    """`run` recognizes a scenario by its suffix, so the file gets another name."""
+    _command("run")(path.rename(f"{path}.scenario"))
 
 
 READERS: dict[str, Callable[[Path], object]] = {
@@ -67,6 +65,7 @@ READERS: dict[str, Callable[[Path], object]] = {
 
 
 @pytest.mark.parametrize("read", READERS.values(), ids=READERS)
+@pytest.mark.needs("posix")
 def test_only_regular_files_are_opened(read: Callable[[Path], object], tmp_path: Path) -> None:
     """Otherwise a reader would wait forever on a pipe, or read a device until memory runs out."""
     os.mkfifo(tmp_path / "pipe.jsonl")
@@ -83,7 +82,7 @@ def test_only_regular_files_are_opened(read: Callable[[Path], object], tmp_path:
 def test_large_files_and_decompression_bombs_are_refused(name: str, tmp_path: Path) -> None:
     sparse, bomb = tmp_path / "sparse.jsonl", tmp_path / "bomb.jsonl.gz"
     with sparse.open("wb") as file:
-        file.truncate(2**40)
+        file.truncate(2**40 if system.LINUX or system.MACOS else 2**28)  # others store the zeros
     bomb.write_bytes(gzip.compress(b" " * 70_000_000, 1))
     for path, said in ((sparse, "larger than"), (bomb, "larger than .* when it is unpacked")):
         with pytest.raises(ValueError, match=said):
@@ -177,15 +176,16 @@ def _header(cluster: el.Cluster, rows: int) -> dict[str, Any]:
 
 
 _PEAK = """
-import resource, sys, time
+import sys
 import electionlab as el
+from tests.support import peak_memory
 el.Cluster(el.Raft(3), seed=1).trace
-before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+before = peak_memory()
 try:
     el.Trace.load(sys.argv[1])
 except el.types.TraceError as error:
     print(error)
-print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
+print((peak_memory() - before) >> 20)
 """
 
 
@@ -205,7 +205,11 @@ def test_a_small_file_that_describes_a_huge_run_is_refused_in_little_memory(tmp_
         path = tmp_path / "run.jsonl"
         path.write_bytes(data)
         done = subprocess.run(
-            [sys.executable, "-c", _PEAK, path], capture_output=True, text=True, check=True
+            [sys.executable, "-c", _PEAK, path],
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            check=True,
         )
         message, megabytes = done.stdout.splitlines()
         assert said in message
@@ -244,10 +248,11 @@ _LONG_SCENARIO = "cluster raft nodes=5\n" + "run for_ms=100000000\n" * 100
     ],
     ids=["replay", "scenario"],
 )
+@pytest.mark.needs("threads")
 def test_ctrl_c_interrupts_the_processing_of_a_practically_endless_file(
     work: Callable[[], object],
 ) -> None:
-    with interrupted_by(signal.SIGPROF, after_cpu_s=0.3), pytest.raises(KeyboardInterrupt):
+    with ctrl_c_after(cpu_s=0.3), pytest.raises(KeyboardInterrupt):
         work()
 
 
