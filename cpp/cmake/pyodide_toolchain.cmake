@@ -5,6 +5,7 @@ include(${emscripten_root}/cmake/Modules/Platform/Emscripten.cmake)
 
 set(CMAKE_CXX_FLAGS_INIT "-fPIC -fwasm-exceptions -sSUPPORT_LONGJMP=wasm")
 # A Python module is a "side module". Without that setting, em++ writes a plain object file.
-set(CMAKE_MODULE_LINKER_FLAGS_INIT "-sSIDE_MODULE=2 -sEXPORTED_FUNCTIONS=_PyInit__core")
+# The objects are optimised already. Linking above -O1 needs a newer binaryen than conda-forge's.
+set(CMAKE_MODULE_LINKER_FLAGS_INIT "-O1 -sSIDE_MODULE=2 -sEXPORTED_FUNCTIONS=_PyInit__core")
 # The C++ tests run under node, and read the golden files.
 set(CMAKE_EXE_LINKER_FLAGS_INIT "-O0 -sNODERAWFS -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB")

@@ -53,6 +53,22 @@ TEST_CASE("scenario: a wrong output is replaced by the actual one", "[scenario]"
           head + "node 3 acts as leader; all live nodes agree: yes\n");
 }
 
+TEST_CASE("scenario: a number is decimal, with an optional exponent", "[scenario][format]") {
+    const auto after = [](const std::string& ms) {
+        const std::string text = "cluster raft nodes=3\nrun for_ms=" + ms + "\nstep\n----\n";
+        return run_scenario(text).substr(text.size());
+    };
+    CHECK(after("400.5") != after("100.5"));
+    for (const char* same : {"4.005e2", "4005E-1", ".4005e+3"}) {
+        CAPTURE(same);
+        CHECK(after(same) == after("400.5"));
+    }
+    for (const char* bad : {"+1.5", "0x1p4", "1.5.5", "1e", "1e999", "-", ".", "1.5ms", "nan"}) {
+        CAPTURE(bad);
+        CHECK_THROWS_AS(after(bad), InvalidArgument);
+    }
+}
+
 TEST_CASE("scenario: the callback runs between batches, and can abort the scenario", "[scenario]") {
     const std::string text = read(ELECTIONLAB_TESTS_DIR "/scenarios/bully/textbook.scenario");
     int asked = 0;
