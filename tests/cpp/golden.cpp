@@ -79,7 +79,7 @@ std::uint64_t play(const Run& run) {
 
 void check_hashes(const std::string& file, const std::map<std::string, std::uint64_t>& hashes) {
     if (std::getenv("ELECTIONLAB_REWRITE_GOLDEN") != nullptr) {
-        std::ofstream out(path_of(file));
+        std::ofstream out(path_of(file), std::ios::binary);
         out << "# Hashes of whole traces and of tables of trials; see tests/cpp/golden.h.\n";
         for (const auto& [name, hash] : hashes) {
             out << name << " " << hex(hash) << "\n";

@@ -1,5 +1,6 @@
 #include "electionlab/core/exact_math.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include "electionlab/core/random.h"

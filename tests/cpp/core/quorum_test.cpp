@@ -1,5 +1,6 @@
 #include "electionlab/core/quorum.h"
 
+#include <stdexcept>
 #include <string>
 #include <vector>
 

@@ -25,6 +25,7 @@ TEST_CASE("random: SplitMix64 matches the published test vectors", "[core][rando
     }
 }
 
+#ifdef __SIZEOF_INT128__  // MSVC has no such type
 TEST_CASE("random: the high word of a product equals the compiler's 128-bit product",
           "[core][random]") {
     __extension__ typedef unsigned __int128 wide;
@@ -35,6 +36,7 @@ TEST_CASE("random: the high word of a product equals the compiler's 128-bit prod
         REQUIRE(scale_word(a, b) == static_cast<std::uint64_t>(static_cast<wide>(a) * b >> 64));
     }
 }
+#endif
 
 TEST_CASE("random: uniform_integer reaches both ends of its range and never exceeds them",
           "[core][random]") {
