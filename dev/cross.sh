@@ -54,8 +54,8 @@ setup_pyodide() {
 with_emscripten() { PATH=$tools/emscripten/bin:$PATH "$@"; }
 
 # build_wheel TREE PYTHON_VERSION PLATFORM_TAG MODULE_SUFFIX HEADERS [CMAKE_OPTION...]: builds a
-# wheel of $source (by default the checkout) in build/TREE, and writes it to build/wheels. All
-# Python versions share one tree, so that only the bindings are compiled again.
+# wheel in build/TREE, and writes it to build/wheels. All Python versions share one tree, so that
+# only the bindings are compiled again.
 build_wheel() {
     local tag=cp${2/./} tree=$root/build/$1 option settings=()
     for option in "-DPYTHON_MODULE_EXTENSION=$4" "-DPython_INCLUDE_DIR=$5" "${@:6}" \
@@ -67,7 +67,7 @@ build_wheel() {
     rm -f "$tree/CMakeCache.txt" "$wheels"/electionlab-*-"$tag-$3.whl"
     CMAKE_BUILD_PARALLEL_LEVEL=$cores env -u CXX "$venv/bin/python" -m pip wheel -q --no-deps \
         --no-build-isolation --wheel-dir "$wheels" -C "build-dir=$tree" -C cmake.python-hints=false \
-        -C "wheel.tags=$tag-$tag-$3" "${settings[@]}" "${source:-$root}"
+        -C "wheel.tags=$tag-$tag-$3" "${settings[@]}" "$root"
     wheel=$(echo "$wheels"/electionlab-*-"$tag-$3.whl")
 }
 
@@ -92,4 +92,15 @@ build_pyodide_wheel() {
     with_emscripten build_wheel pyodide "$pyodide_python" "$pyodide_platform" \
         ".cpython-${pyodide_python/./}-wasm32-emscripten.so" "$tools/pyodide-headers" \
         "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/pyodide_toolchain.cmake"
+}
+
+# build_cross_cpp_tests TREE: adds the C++ tests to the tree of a wheel, so that they test the same
+# compiled engine. Catch2 2 is one header. Catch2 3 must be cross-compiled, so CMake downloads it.
+build_cross_cpp_tests() {
+    local found=()
+    [ -d "$debian/usr/include/catch2" ] || unpack_debian catch2 || true
+    [ ! -e "$debian/usr/include/catch2/catch.hpp" ] || found=("-DCMAKE_FIND_ROOT_PATH=$debian")
+    cmake "build/$1" --log-level=WARNING -DELECTIONLAB_{TESTS,FETCH_CATCH2}=ON "${found[@]}" \
+        "-DELECTIONLAB_TESTS_FLAGS=-O0 -DCATCH_CONFIG_FAST_COMPILE"
+    cmake --build "build/$1" -j "$cores" --target core_tests
 }
