@@ -2,7 +2,7 @@
 # Runs the tests, after installing what they need and what is missing.
 #
 #   dev/test.sh            the quick groups, in at most 8 minutes and without root
-#   dev/test.sh full       all other groups except golden
+#   dev/test.sh full       all other groups except those that run only by name
 #   dev/test.sh GROUP...   only these groups, with only their own tools
 #
 # Quick groups:
@@ -25,12 +25,16 @@
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only by name:
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
+#   pyodide       the wheel for the browser, with the fast Python tests in Pyodide (emscripten, node)
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
+. dev/cross.sh
+. dev/cross/pyodide.sh
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
+by_name=(golden pyodide)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
 linux_only=(instructions servers sanitize golden windows pyodide)
 logs=build/logs
@@ -176,6 +180,24 @@ group_golden() {
     for name in golden-{gcc-O0,gcc-O1,clang-O3}; do run_ctest "$name"; done
 }
 
+group_pyodide() {
+    build_pyodide_wheel
+    # First with only what a student has: the wheel, its dependencies and the widget library.
+    install_in_pyodide build/pyodide-packages "$wheel" anywidget
+    pyodide_python dev/cross/readme_example.py
+    rm -rf build/pyodide-files
+    mkdir build/pyodide-files
+    (cd build/pyodide-files && pyodide_python "$root/tests/python/util/numpy_only.py")
+
+    # Many tests also call the command line, which works under node once typer is installed.
+    install_in_pyodide build/pyodide-packages "$wheel" \
+        anywidget hypothesis jsonschema networkx pytest typer
+    local pytest=(pyodide_python -m pytest -q -rfE -p tests.without_libraries -p no:cacheprovider)
+    local golden=test_runs_match_the_golden_files
+    "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
+    "${pytest[@]}" tests/python -m "not slow" -k "not $golden"
+}
+
 # --- Running them ---------------------------------------------------------------------------------
 
 among() { [[ " ${*:2} " = *" $1 "* ]]; }
@@ -231,10 +253,10 @@ groups=()
 for name in "$@"; do
     if [ "$name" = full ]; then
         groups+=("${full[@]}")
-    elif among "$name" "${quick[@]}" "${full[@]}" golden; then
+    elif among "$name" "${quick[@]}" "${full[@]}" "${by_name[@]}"; then
         groups+=("$name")
     else
-        fail "no group '$name'; choose full, or any of: ${quick[*]} ${full[*]} golden"
+        fail "no group '$name'; choose full, or any of: ${quick[*]} ${full[*]} ${by_name[*]}"
     fi
 done
 

@@ -1,8 +1,13 @@
 """Checks that optional libraries are installed, such as those of ``electionlab[plot]``."""
 
+import functools
 import importlib
+from collections.abc import Callable
+from typing import TypeVar
 
 from electionlab._util import system
+
+T = TypeVar("T")
 
 #: For each optional library, the name of the extra in pyproject.toml that installs it.
 EXTRAS = {
@@ -37,3 +42,21 @@ def require(library: str) -> None:
             # Only double quotes work in every shell.
             message = f'this needs {library}: pip install "electionlab[{EXTRAS[library]}]"'
         raise ModuleNotFoundError(message, name=library) from None
+
+
+def or_plain_text(render: Callable[[T], str]) -> Callable[[T], str | None]:
+    """Decorates a method such as ``_repr_html_`` that needs an optional library.
+
+    Without that library, the method returns None, so a notebook shows the object as plain text.
+    """
+
+    @functools.wraps(render)
+    def rendered(self: T) -> str | None:
+        try:
+            return render(self)
+        except ModuleNotFoundError as error:
+            if error.name not in EXTRAS:
+                raise
+            return None
+
+    return rendered

@@ -9,6 +9,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import numpy as np
+
 from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, label_of
@@ -180,7 +182,8 @@ class ReplayedRun:
         """
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
-        frame = trace.to_frame()
+        note_rows = np.flatnonzero(trace.columns["kind"] == trace.row_kinds.index("note"))
+        note_steps = trace.columns["step"][note_rows]
         descriptions: list[list[str]] = []
         begin, ticks = events[0], 0
         for step, end in zip(self.steps, events[1:], strict=True):
@@ -188,8 +191,8 @@ class ReplayedRun:
                 ticks += 1
                 descriptions.append([f"time advances to {ticks * self._tick_ms:g} ms"])
                 continue
-            rows = frame[(frame["step"] > begin) & (frame["step"] <= end)]
-            notes = [str(text) for text in rows.loc[rows["kind"] == "note", "text"]]
+            rows = note_rows[(note_steps > begin) & (note_steps <= end)]
+            notes = [trace._core.text(row) for row in rows.tolist()]
             descriptions.append([in_words(step), *notes])
             begin = end
         return descriptions

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
+from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import SearchCallback, search_progress
 from electionlab._util.validation import no_such
 from electionlab.actions import command
@@ -325,6 +325,7 @@ class Matrix:
             "<Matrix " + ", ".join(f"{count} {verdict}" for verdict, count in counts.items()) + ">"
         )
 
+    @or_plain_text
     def _repr_html_(self) -> str:
         return str(self.table().to_html())
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
+from electionlab._util.optional import or_plain_text
 from electionlab.checker.counterexample import CheckedState, in_words
 
 if TYPE_CHECKING:
@@ -141,6 +142,7 @@ class StateGraph:
 
         return plot_state_graph(self, ax=ax, labels=labels, legend=legend, size=size)
 
+    @or_plain_text
     def _repr_svg_(self) -> str:
         from electionlab.plot.svg_export import svg
 

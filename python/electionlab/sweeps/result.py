@@ -18,7 +18,7 @@ import numpy.typing as npt
 from electionlab._core import __version__, trial_measures
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
+from electionlab._util.optional import or_plain_text, require
 from electionlab._util.validation import no_such, path_of, warn_direct_caller, whole_number
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS
@@ -197,6 +197,7 @@ class Sweep:
     def _elsewhere(self) -> dict[str, str]:
         return {name: f'column("{name}")' for name in self.measures}
 
+    @or_plain_text
     def _repr_html_(self) -> str:
         frame, warning = self._summary(every=False, as_text=True)
         table = frame.to_html(index=False, float_format=lambda v: f"{v:,.4g}")

@@ -8,8 +8,6 @@ import json
 import re
 import runpy
 import shlex
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -227,12 +225,3 @@ def test_terminal_codes_in_metrics_are_not_printed() -> None:
     ran = command("etcd - --setting 1000/10000", input=PAGES[0].replace('To="', 'To="\x1b]0;'))
     assert "etcd with 3 members" in ran.output
     assert "\x1b" not in ran.output
-
-
-def test_advise_needs_no_optional_library() -> None:
-    code = """if True:
-        import sys
-        sys.modules.update(scipy=None, pandas=None, matplotlib=None)
-        import electionlab as el
-        str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.delays.lognormal(8, 1)))"""
-    subprocess.run([sys.executable, "-c", code], check=True)

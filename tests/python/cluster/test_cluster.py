@@ -548,6 +548,7 @@ def test_a_run_call_that_executes_no_event_keeps_the_redo_history() -> None:
 # --- threads and signals --------------------------------------------------------------------------
 
 
+@pytest.mark.needs("threads")
 def test_two_clusters_run_in_two_threads() -> None:
     def work(seed: int, out: dict[int, str]) -> None:
         cluster = el.Cluster(el.Raft(5), seed=seed)
@@ -566,6 +567,7 @@ def test_two_clusters_run_in_two_threads() -> None:
     assert together == alone
 
 
+@pytest.mark.needs("threads")
 def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
 
@@ -583,6 +585,7 @@ def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
     assert cluster.event_count == 3
 
 
+@pytest.mark.needs("threads")
 def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, record=False)
     calls = (lambda: cluster.pending, lambda: cluster.node(1), cluster.fork, cluster.step)

@@ -51,12 +51,14 @@ class ReversingExecutor(Executor):
         return future
 
 
+@pytest.mark.needs("threads")
 def test_any_order_of_chunks_gives_the_same_result() -> None:
     late = ReversingExecutor(fails=False)
     late._max_workers = 2  # type: ignore[attr-defined]
     assert run(executor=late, trials=64).digest == run(trials=64).digest
 
 
+@pytest.mark.needs("threads")
 def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
     run(save=path, trials=20)
@@ -68,6 +70,7 @@ def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path
 
 
 @pytest.mark.slow
+@pytest.mark.needs("processes")
 def test_processes_give_the_same_result() -> None:
     context = multiprocessing.get_context("spawn")
     custom = el.experiments.custom(count_events, until_ms=300)
@@ -77,12 +80,14 @@ def test_processes_give_the_same_result() -> None:
     assert far.digest == run(experiment=custom, trials=5).digest
 
 
+@pytest.mark.needs("threads")
 def test_threads_of_an_executor_give_the_same_result() -> None:
     with ThreadPoolExecutor(2) as pool:
         assert run(executor=pool).digest == run().digest
 
 
 @pytest.mark.slow
+@pytest.mark.needs("processes")
 def test_loky_gives_the_same_result() -> None:
     from loky import get_reusable_executor
 
@@ -97,6 +102,7 @@ def test_loky_gives_the_same_result() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.needs("processes")
 def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) -> None:
     """A scheduler, and two worker processes of which one is killed in the middle."""
     with warnings.catch_warnings():

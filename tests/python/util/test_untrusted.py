@@ -190,6 +190,7 @@ print((peak_memory() - before) >> 20)
 
 
 @pytest.mark.slow
+@pytest.mark.needs("processes")
 def test_a_small_file_that_describes_a_huge_run_is_refused_in_little_memory(tmp_path: Path) -> None:
     """Rows are compared during the replay, not after it."""
     small = el.Cluster(el.Raft(3, election_timeout_ms=150), seed=1)

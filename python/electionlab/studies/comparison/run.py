@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
+from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import counted
 from electionlab._util.validation import above_zero, whole_number
 from electionlab.model.user_protocol import UserProtocol
@@ -280,6 +280,7 @@ class Comparison:
 
         return plot_comparison(self, ax=ax, size=size)
 
+    @or_plain_text
     def _repr_html_(self) -> str:
         return str(self.table().to_html())
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from electionlab._util.call_errors import explained
+from electionlab._util.optional import or_plain_text
 from electionlab._util.progress import counted
 from electionlab._util.validation import MAX_MS, above_zero, no_such, whole_number
 from electionlab.cluster.cluster import Cluster
@@ -235,6 +236,7 @@ class Requirements:
                     lines.append(f"  {found.requirement:<16}{found.measure:<36}{found}")
         return "\n".join(lines)
 
+    @or_plain_text
     def _repr_html_(self) -> str:
         return str(self.to_frame().drop(columns=["protocol"]).to_html(index=False))
 

@@ -24,7 +24,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
+from electionlab._util.optional import or_plain_text, require
 from electionlab.delays import DelayLike, exponential, hyperexponential
 from electionlab.experiments import leader_crash
 from electionlab.model.network import Machine, Network
@@ -403,6 +403,7 @@ class Fig16:
         ]
         return "\n".join([*shown[:2], "-" * max(map(len, shown)), *shown[2:]])
 
+    @or_plain_text
     def _repr_html_(self) -> str:
         return str(self.summary().to_html(index=False, float_format=lambda v: f"{v:,.3f}"))
 

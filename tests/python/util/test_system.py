@@ -1,0 +1,154 @@
+"""What differs between systems. Most tests pretend to be on another one, so they run everywhere."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab._util import system
+from electionlab._util.optional import require
+from tests.conftest import FEATURES
+from tests.python.cli.helpers import refused
+from tests.support import ROOT
+
+
+@pytest.mark.needs("linux")
+def test_no_test_is_skipped_on_linux() -> None:
+    assert all(present for present, _ in FEATURES.values())
+
+
+@pytest.mark.slow
+@pytest.mark.needs("processes")
+def test_the_main_features_need_only_numpy(tmp_path: Path) -> None:
+    script = str(Path(__file__).with_name("numpy_only.py"))
+    hide = "sys.modules.update(matplotlib=None, pandas=None, scipy=None, typer=None)"
+    code = f"import runpy, sys; {hide}; runpy.run_path({script!r})"
+    subprocess.run([sys.executable, "-W", "error", "-c", code], check=True, cwd=tmp_path)
+
+
+def test_the_used_memory_grows_with_an_allocation() -> None:
+    before = system.used_memory()
+    # A WebAssembly heap grows only if its free parts are too small.
+    block = b"x" * (40_000_000 + system.BROWSER * before)
+    assert 30_000_000 < system.used_memory() - before < 2 * len(block)
+
+
+# --- one core -------------------------------------------------------------------------------------
+
+WORK: dict[str, Callable[..., Any]] = {
+    "sweep": lambda **threads: el.sweep(el.Raft(3), trials=50, **threads)["agreed_ms"].tolist(),
+    "check": lambda **threads: (
+        el.check(el.Bully(3), bounds=el.checker.Bounds(depth=6), **threads).states
+    ),
+    "soak": lambda **threads: el.studies.soak(el.Raft(3), faults=20, **threads).faults,
+    "tail": lambda **threads: str(
+        el.sweeps.tail(el.Raft(3), 300, particles=100, relative_error=1, **threads)
+    ),
+}
+
+
+def forbid_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(system, "HAS_THREADS", False)
+    monkeypatch.delattr(threading.Thread, "start")
+
+
+@pytest.mark.parametrize("work", WORK.values(), ids=WORK)
+def test_without_threads_the_result_is_the_same_and_only_asking_for_more_warns(
+    work: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expected = work()
+    forbid_threads(monkeypatch)
+    assert work() == work(threads=1) == expected
+    with pytest.warns(el.types.UsageWarning, match="threads=2: has no effect") as warned:
+        assert work(threads=2) == expected
+    assert [warning.filename for warning in warned] == [__file__]
+
+
+def test_without_threads_a_sweep_warns_that_it_does_not_use_its_executor(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    expected = WORK["sweep"]()
+    forbid_threads(monkeypatch)
+    with pytest.warns(el.types.UsageWarning, match="executor=.*: has no effect"):
+        assert WORK["sweep"](executor=ThreadPoolExecutor(2)) == expected
+
+
+# --- what cannot work -----------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        lambda: el.real.EtcdCluster(),
+        lambda: el.real.ZooKeeperEnsemble(),
+        lambda: el.real.HashicorpCluster(),
+        lambda: el.real.Contest(endpoints=["localhost:1"], recipe="etcd"),
+        lambda: el.real.calibrate("etcd"),
+    ],
+)
+def test_real_servers_are_refused_outside_linux(
+    start: Callable[[], object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(system, "LINUX", False)
+    with pytest.raises(el.real.NotInstalledError, match="only on Linux"):
+        start()
+
+
+def test_build_is_refused_where_no_library_can_be_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(system, "HAS_LIBRARIES", False)
+    assert "in Python" in refused("build", __file__)
+
+
+def test_the_engine_refuses_libraries_on_the_same_systems() -> None:
+    with pytest.raises(ValueError, match="path") as error:
+        el.protocols.load_protocol(__file__)
+    assert ("in Python" in str(error.value)) != system.HAS_LIBRARIES
+
+
+@pytest.mark.parametrize("browser", [False, True])
+def test_only_outside_a_browser_a_missing_library_comes_from_pip(
+    browser: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(system, "BROWSER", browser)
+    monkeypatch.setitem(sys.modules, "pandas", None)
+    with pytest.raises(ModuleNotFoundError, match="needs pandas") as error:
+        require("pandas")
+    assert ("pip install" in str(error.value)) != browser
+
+
+# --- commands -------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("windows", "path", "word"),
+    [
+        (False, "my out/first.py", "'my out/first.py'"),
+        (True, r"C:\out\first.py", r"C:\out\first.py"),
+        (True, r"my out\first.py", r'"my out\first.py"'),
+        (True, r"R&D\first.py", r'"R&D\first.py"'),
+    ],
+)
+def test_a_path_is_quoted_for_the_shell_of_the_system(
+    windows: bool, path: str, word: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(system, "WINDOWS", windows)
+    assert system.shell_word(path) == word
+
+
+@pytest.mark.parametrize("macos", [False, True])
+def test_build_and_cmake_link_a_library_with_the_same_flags(
+    macos: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    config = (ROOT / "cpp/cmake/electionlab_protocol-config.cmake").read_text(encoding="utf-8")
+    apple, _, others = config.partition("if(APPLE)")[2].partition("else()")
+    monkeypatch.setattr(system, "MACOS", macos)
+    for flag in system.linker_flags(Path("${electionlab_folder}")):
+        assert flag in (apple if macos else others)
