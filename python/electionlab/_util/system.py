@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import functools
 import os
 import shlex
@@ -140,6 +141,20 @@ def sync_folder(folder: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def why_not_written(error: OSError) -> str:
+    """Explains a failed write. Windows refuses to replace a file that a program has open."""
+    said = error.strerror or str(error)
+    if WINDOWS and isinstance(error, PermissionError):
+        return f"{said.removesuffix('.')}; if another program has the file open, close it there"
+    return said
+
+
+def is_closed_pipe(error: OSError) -> bool:
+    """Whether a write failed because nobody reads the pipe. Windows reports an invalid argument."""
+    invalid = WINDOWS and error.errno == errno.EINVAL and error.filename is None
+    return invalid or isinstance(error, BrokenPipeError)
 
 
 # --- commands -------------------------------------------------------------------------------------

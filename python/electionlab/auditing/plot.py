@@ -15,6 +15,7 @@ from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
 
 from electionlab.auditing.changes import Change
+from electionlab.logs.lines import utc
 from electionlab.plot import sizes, style
 from electionlab.traces.observed import ObservedTrace
 
@@ -45,7 +46,7 @@ def plot_changes(
                 ha="center", va="center", fontsize=style.FONT_SIZE, fontweight="bold",
             )  # fmt: skip
     ax.set_ylim(top=-0.6 - 0.35 * rows)
-    first = datetime.datetime.fromtimestamp(began, datetime.timezone.utc)
+    first = utc(began)
     last = first + datetime.timedelta(milliseconds=trace.end_ms)
     days = AutoDateLocator(minticks=2, maxticks=7).tick_values(first, last)  # type: ignore[no-untyped-call]
     ticks = [at for at in num2date(days) if first <= at <= last]  # type: ignore[no-untyped-call]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import itertools
 import math
 import os
@@ -27,6 +26,7 @@ from electionlab.auditing.timeline import ClusterLog, seconds, time_of
 from electionlab.auditing.to_trace import Views
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.lines import utc
 from electionlab.logs.scan import scan
 
 #: The folder with example logs from a real three-member etcd cluster. Its leader changes were
@@ -144,10 +144,6 @@ def _incidents(
                 yield case, judge(case)
 
 
-def _utc(at: float) -> datetime.datetime:
-    return datetime.datetime.fromtimestamp(at, datetime.timezone.utc)
-
-
 def _change(case: Incident, verdict: Verdict) -> Change:
     record, took = case.record, case.elected - case.failed_at(verdict)
     split = case.split_votes()
@@ -169,7 +165,7 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         )
     lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, case.won) if e}
     return Change(
-        at=_utc(case.elected),
+        at=utc(case.elected),
         from_=record.name(case.old) or None,
         to=record.name(case.new),
         term=case.won.term,
@@ -184,7 +180,7 @@ def _change(case: Incident, verdict: Verdict) -> Change:
 
 def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
     return Evidence(
-        _utc(event.at), record.name(event.member), shown(event.file), event.line,
+        utc(event.at), record.name(event.member), shown(event.file), event.line,
         shown(event.text, 8000), record.short_text(event),
     )  # fmt: skip
 
@@ -225,7 +221,7 @@ def _about_logs(record: ClusterLog) -> Iterator[str]:
 def _about_gaps(record: ClusterLog) -> Iterator[str]:
     for member, gaps in record.gaps.items():
         if inner := [gap for gap in gaps if math.isfinite(gap[0])]:
-            start, end = (iso(_utc(at)) for at in min(inner))
+            start, end = (iso(utc(at)) for at in min(inner))
             yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
@@ -242,7 +238,7 @@ def _about_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
         if ended and (not terms or terms[-1].leader == member):
             why = " because no majority answered it" * (ended[0].kind == "no_quorum")
             yield (
-                f"At {iso(_utc(ended[0].at))}, {record.called(member)} stopped leading{why} "
+                f"At {iso(utc(ended[0].at))}, {record.called(member)} stopped leading{why} "
                 f"({shown(ended[0].file)}:{ended[0].line}), but the logs show no successor."
             )
         last = log.last(settled, since)
@@ -251,5 +247,5 @@ def _about_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
     if waiting:
         yield (
             f"When the logs end, {record.called(*waiting)} still had no leader, since "
-            f"{iso(_utc(min(waiting.values())))}."
+            f"{iso(utc(min(waiting.values())))}."
         )

@@ -182,7 +182,7 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
 
 
 def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
-    """Yields the relative path of every file below a folder.
+    """Yields the relative path of every file below a folder, with "/" on every system.
 
     Subfolders that are links, empty, unreadable or nested too deeply are added to `left_out`.
     """
@@ -200,7 +200,7 @@ def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
             left_out.append(shown(base) + "/*/ (nested too deeply)")
             folders.clear()
         for name in names:
-            yield os.path.relpath(os.path.join(base, name), folder)
+            yield Path(base, name).relative_to(folder).as_posix()
 
 
 def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:

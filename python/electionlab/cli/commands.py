@@ -25,6 +25,7 @@ from electionlab.cli import (
     sweep,
 )
 from electionlab.cli.options import command
+from electionlab.cli.output import prepare_streams
 from electionlab.protocols.catalog import load_protocol
 
 _USUAL = "0 success; 2 usage error"
@@ -156,6 +157,7 @@ app = typer.Typer(
 
 def main() -> None:
     """The console script ``electionlab``."""
+    prepare_streams()
     app()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import io
 import json
 import math
 import os
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec
 
 import typer
 
+from electionlab._util import system
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
@@ -25,6 +27,18 @@ P = ParamSpec("P")
 
 #: The file formats that --plot can write.
 PLOT_SUFFIXES = (".png", ".svg", ".pdf")
+
+
+def prepare_streams() -> None:
+    """Lets the standard output and error take every character.
+
+    Files and pipes get UTF-8 on every system, although Windows would choose a code page that lacks
+    most letters. A terminal shows an escape sequence for a character that it lacks.
+    """
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            encoding = stream.encoding if stream.isatty() else "utf-8"
+            stream.reconfigure(encoding=encoding, errors="backslashreplace")
 
 
 def discard_stdout() -> None:
@@ -40,15 +54,14 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
         try:
             command(*args, **kwargs)
             sys.stdout.flush()
-        except BrokenPipeError:
-            # The program that reads the output, such as `head`, has closed the pipe. That is not an
-            # error.
-            discard_stdout()
-            raise typer.Exit(0) from None
         except KeyboardInterrupt:
             typer.echo("interrupted", err=True)
             raise typer.Exit(130) from None
         except OSError as error:
+            if system.is_closed_pipe(error):
+                # The program that reads the output, such as `head`, needs no more of it.
+                discard_stdout()
+                raise typer.Exit(0) from None
             where = shown(error.filename or "output")
             typer.echo(f"error: {where}: {shown(error.strerror or error)}", err=True)
             raise typer.Exit(2) from None
@@ -107,7 +120,7 @@ def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
     try:
         write(path)
     except OSError as error:
-        raise ValueError(f"--{name} {str(path)!r}: {error.strerror or error}") from None
+        raise ValueError(f"--{name} {str(path)!r}: {system.why_not_written(error)}") from None
     typer.echo(f"{name}: {shown(path)}", err=True)
 
 
@@ -148,7 +161,9 @@ def report_run(
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, show_routine=show_routine)
         sys.stdout.flush()
-    except BrokenPipeError:
+    except OSError as error:
+        if not system.is_closed_pipe(error):
+            raise
         discard_stdout()
     raise typer.Exit(1 if failed(outcome) else 0)
 

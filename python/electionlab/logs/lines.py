@@ -138,9 +138,14 @@ def _source(front: str) -> str:
     return front and " ".join(_NOT_A_SOURCE.sub("", _STAMP.sub("", front)).split()).strip("[|: ")
 
 
+def utc(seconds: float) -> datetime.datetime:
+    """Converts seconds since 1970 to a date. On Windows, `fromtimestamp` refuses earlier dates."""
+    epoch = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
+    return epoch + datetime.timedelta(seconds=seconds)
+
+
 def _iso(seconds: float) -> str:
-    at = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
-    return at.isoformat(timespec="microseconds")
+    return utc(seconds).isoformat(timespec="microseconds")
 
 
 def _seconds(stamp: re.Match[str], year: int) -> float:

@@ -568,6 +568,19 @@ def test_two_clusters_run_in_two_threads() -> None:
 
 
 @pytest.mark.needs("threads")
+@pytest.mark.parametrize("protocol", [el.Ring, el.ZkLock, el.ZkRecipe])
+def test_a_cluster_outlives_the_threads_that_ran_it(protocol: Any) -> None:
+    """These protocols keep memory per thread, which MinGW may free before it is cleaned up."""
+    alone, passed_on = (el.Cluster(protocol(5), seed=1) for _ in range(2))
+    for _ in range(30):
+        alone.run(max_events=10)
+        thread = threading.Thread(target=passed_on.run, kwargs={"max_events": 10})
+        thread.start()
+        thread.join()
+    assert whole_state(passed_on) == whole_state(alone)
+
+
+@pytest.mark.needs("threads")
 def test_a_second_thread_cannot_run_a_cluster_during_a_callback() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
 

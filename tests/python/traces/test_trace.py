@@ -19,6 +19,7 @@ import pandas as pd
 import pytest
 
 import electionlab as el
+from electionlab._util import system
 from tests.python.cluster.random_actions import some_action
 from tests.support import ENGINE, ROOT, rows, settled, whole_state
 
@@ -188,6 +189,20 @@ def test_unusual_file_names_are_handled(name: str, tmp_path: Path) -> None:
     assert el.Trace.load(str(tmp_path / name)).nodes == 3
     assert [p.name for p in tmp_path.iterdir()] == [name]
     refused(tmp_path / name, b"".join(lines[:-1]))
+
+
+def test_a_file_that_is_open_is_replaced_or_the_error_names_it(tmp_path: Path) -> None:
+    path, trace = tmp_path / "run.jsonl", busy_cluster().trace
+    path.write_bytes(b"old")
+    with path.open("rb") as file:
+        if system.WINDOWS:
+            with pytest.raises(PermissionError, match=r"run\.jsonl'$"):
+                trace.save(path)
+        else:
+            trace.save(path)
+        assert file.read() == b"old"
+    assert list(tmp_path.iterdir()) == [path]
+    assert (path.read_bytes() == b"old") == system.WINDOWS
 
 
 def test_saving_is_atomic(tmp_path: Path) -> None:
