@@ -25,16 +25,18 @@
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only by name:
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
+#   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
 #   pyodide       the wheel for the browser, with the fast Python tests in Pyodide (emscripten, node)
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/pyodide.sh
+. dev/cross/windows.sh
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(golden pyodide)
+by_name=(golden windows pyodide)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
 linux_only=(instructions servers sanitize golden windows pyodide)
 logs=build/logs
@@ -180,6 +182,26 @@ group_golden() {
     for name in golden-{gcc-O0,gcc-O1,clang-O3}; do run_ctest "$name"; done
 }
 
+group_windows() {
+    local version=3.13 folder=$root/build/windows-venv
+    build_windows_wheel "$version"
+    # First with only what a student has: the wheel and its dependencies.
+    install_in_windows "$folder" "$version" "$wheel"
+    in_wine "$folder/Scripts/python.exe" dev/cross/readme_example.py
+    (cd "$folder" && in_wine Scripts/electionlab.exe demo)
+
+    add_windows_test_packages "$folder" "$version"
+    local pytest=(in_wine "$folder/Scripts/python.exe" -m pytest -q -p no:cacheprovider
+        --timeout 1200 --timeout-method thread)
+    local golden=test_runs_match_the_golden_files
+    "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
+    "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not $golden"
+    # These are slow, but they need what differs most: pipes, wildcards, locks and new processes.
+    "${pytest[@]}" -m slow tests/python/cli/test_shell.py tests/python/cli/test_cli.py \
+        tests/python/sweeps/test_sweep_executors.py -k "shell or closed_pipe or processes_give"
+    "${pytest[@]}" tests/docs/test_docs.py -k "documented_output and README"
+}
+
 group_pyodide() {
     build_pyodide_wheel
     # First with only what a student has: the wheel, its dependencies and the widget library.
@@ -230,10 +252,12 @@ prepare_sanitize() {
     build_sanitized
 }
 
-# The number of tests that passed, from the closing lines of pytest and Catch2.
+# The numbers of tests that passed and that were skipped, from the closing lines of pytest and Catch2.
 count_passed() {
     { grep -oE '[0-9]+ passed.* in [0-9.]+s|in [0-9]+ test cases?\)' "$1" || true; } |
-        awk '{ n += ($1 == "in" ? $2 : $1) } END { if (n) printf "%d test%s, ", n, (n > 1 ? "s" : "") }'
+        awk '{ n += ($1 == "in" ? $2 : $1) } $4 ~ /^skipped/ { skipped += $3 }
+            END { if (n) printf "%d test%s, ", n, (n > 1 ? "s" : "")
+                  if (skipped) printf "%d do not apply here, ", skipped }'
 }
 
 # On a Mac, `full` leaves out the groups that need Linux, and says so at the end.
