@@ -13,8 +13,6 @@ the task's own command: ``nox -s tests -- tests/python/traces/test_trace.py``.
 from __future__ import annotations
 
 import os
-import re
-import shutil
 import sys
 from pathlib import Path
 
@@ -121,36 +119,9 @@ def bench(session: nox.Session) -> None:
 
 
 @task
-def wheel(session: nox.Session) -> None:
-    """Make the source archive and, from it, a wheel for this Python and every Linux, in dist/."""
-    run(session, PYTHON, "-m", "pip", "install", "-q", "auditwheel", "build", "patchelf")
-    shutil.rmtree(ROOT / "dist", ignore_errors=True)
-    run(session, PYTHON, "-m", "build", "--no-isolation", *session.posargs)
-    made = [str(path) for path in (ROOT / "dist").glob("*-linux_*.whl")]
-    run(session, PYTHON, "-m", "auditwheel", "repair", "--wheel-dir", "dist", *made)
-    for path in made:
-        Path(path).unlink()
-
-
-@nox.session(venv_backend="venv", default=False)
-@nox.parametrize("extra", ["", "plot", "test"], ids=["alone", "plot", "test"])
-def installed(session: nox.Session, extra: str) -> None:
-    """Try the wheel in dist/ in empty environments: first example, first plot, tests."""
-    code = "import sys; print('cp%d%d' % sys.version_info[:2])"
-    tag = str(session.run("python", "-c", code, silent=True)).strip()
-    (made,) = (ROOT / "dist").glob(f"*-{tag}-*.whl")
-    pins = ("--no-compile", "-c", "dev/requirements-test.txt")  # it is used only once
-    session.install(*pins, f"{made}[{extra}]" if extra else str(made))
-    if extra == "test":
-        session.run("python", "-m", "pytest", *(session.posargs or ["-n", JOBS]))
-        return
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
-    session.chdir(session.create_tmp())  # the example writes a file
-    if extra == "plot":
-        session.run("python", "-c", f"{code}cluster.plot().figure.savefig('picture.png')")
-    elif session.run("python", "-c", code, silent=True) != output:
-        session.error("the README's first example prints something else")
+def release(session: nox.Session) -> None:
+    """Build and try the source archive and the wheels, in dist/: nox -s release -- linux."""
+    run(session, "bash", "dev/release.sh", *session.posargs)
 
 
 # --- Shared ---------------------------------------------------------------------------------------

@@ -53,15 +53,16 @@ setup_pyodide() {
 # The folder is on the PATH only for one command, because it also holds a python and a clang.
 with_emscripten() { PATH=$tools/emscripten/bin:$PATH "$@"; }
 
-# build_wheel TREE PYTHON_VERSION PLATFORM_TAG MODULE_SUFFIX HEADERS [CMAKE_OPTION...]: builds a
-# wheel in build/TREE, and writes it to build/wheels. All Python versions share one tree, so that
-# only the bindings are compiled again.
+# build_wheel TREE PYTHON_VERSION PLATFORM_TAG MODULE_SUFFIX HEADERS [OPTION...]: builds a wheel in
+# build/TREE, and writes it to build/wheels. All Python versions share one tree, so that only the
+# bindings are compiled again. An option is for CMake (-D...) or a setting of scikit-build-core.
 build_wheel() {
     local tag=cp${2/./} tree=$root/build/$1 option settings=()
     for option in "-DPYTHON_MODULE_EXTENSION=$4" "-DPython_INCLUDE_DIR=$5" "${@:6}" \
         -DPYBIND11_USE_CROSSCOMPILING=ON -DPYTHON_IS_DEBUG=OFF -DPYTHON_MODULE_DEBUG_POSTFIX= \
         "-Dpybind11_DIR=$("$venv/bin/python" -m pybind11 --cmakedir)"; do
-        settings+=(-C "cmake.args=$option")
+        if [[ $option = -D* ]]; then option=cmake.args=$option; fi
+        settings+=(-C "$option")
     done
     say "building the wheel $tag-$3"
     rm -f "$tree/CMakeCache.txt" "$wheels"/electionlab-*-"$tag-$3.whl"
@@ -82,9 +83,12 @@ build_linux_wheel() {
 build_windows_wheel() {
     setup_mingw
     setup_windows_python "$1"
+    # The module contains parts of MinGW's run-time libraries, whose licences ask for a notice.
+    local notice=/usr/share/doc/mingw-w64-common/copyright
     build_wheel windows "$1" win_amd64 ".cp${1/./}-win_amd64.pyd" "$tools/windows-$1/include" \
         "-DPython_LIBRARY=$tools/windows-$1/libs/python${1/./}.lib" \
-        "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/mingw_toolchain.cmake"
+        "-DCMAKE_TOOLCHAIN_FILE=$root/cpp/cmake/mingw_toolchain.cmake" \
+        "wheel.force-include.$notice=electionlab/lib/LICENSE.mingw-w64"
 }
 
 build_pyodide_wheel() {

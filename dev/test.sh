@@ -27,6 +27,7 @@
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
 #   pyodide       the wheel for the browser, with the fast Python tests in Pyodide (emscripten, node)
+#   platforms     Linux, Wine and Pyodide replay each other's traces, and their speeds are compared
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
 . dev/cross/pyodide.sh
@@ -36,9 +37,9 @@ export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(golden windows pyodide)
+by_name=(golden windows pyodide platforms)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
-linux_only=(instructions servers sanitize golden windows pyodide)
+linux_only=(instructions servers sanitize golden windows pyodide platforms)
 logs=build/logs
 
 # --- Steps that several groups share --------------------------------------------------------------
@@ -218,6 +219,22 @@ group_pyodide() {
     local golden=test_runs_match_the_golden_files
     "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
     "${pytest[@]}" tests/python -m "not slow" -k "not $golden"
+}
+
+group_platforms() {
+    local folder=build/platforms step
+    setup_package
+    build_windows_wheel 3.13
+    install_in_windows build/windows-venv 3.13 "$wheel"
+    build_pyodide_wheel
+    install_in_pyodide build/pyodide-packages "$wheel"
+    rm -rf "$folder"
+    for step in save check time time time time time; do
+        python -m tests.platforms.exchange "$step" "$folder"
+        in_wine build/windows-venv/Scripts/python.exe -m tests.platforms.exchange "$step" "$folder"
+        pyodide_python -m tests.platforms.exchange "$step" "$folder"
+    done
+    python -m tests.platforms.exchange speed "$folder"
 }
 
 # --- Running them ---------------------------------------------------------------------------------

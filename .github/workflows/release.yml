@@ -49,7 +49,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-      - run: bash dev/release.sh windows
+      - run: bash dev/release.sh source windows
       - uses: actions/upload-artifact@v6
         with:
           name: source-and-windows
