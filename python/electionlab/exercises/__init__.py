@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.optional import EXTRAS
 from electionlab._util.validation import no_such, whole_number
 
 
@@ -207,6 +208,7 @@ def judge(name: str, answer: Any) -> Judgement:
 
     Raises:
         ValueError: There is no such exercise.
+        ModuleNotFoundError: The check needs a library that is not installed, such as SciPy.
     """
     exercise = find(name)
     if answer is ... or answer is None:
@@ -214,8 +216,10 @@ def judge(name: str, answer: Any) -> Judgement:
     try:
         return exercise.judge(answer)
     except Exception as failure:
-        # Any error counts as a wrong answer, whether it comes from the student's function or from
-        # checking the answer.
+        if isinstance(failure, ModuleNotFoundError) and failure.name in EXTRAS:
+            raise  # the answer may well be right
+        # Any other error counts as a wrong answer, whether it comes from the student's function or
+        # from checking the answer.
         said = " ".join(str(failure).split())[:200]
         if callable(answer):
             said = f"{type(failure).__name__}: {said}"
@@ -236,6 +240,7 @@ def check(name: str, answer: Any) -> None:
 
     Raises:
         ValueError: There is no such exercise. A wrong answer raises nothing.
+        ModuleNotFoundError: The check needs a library that is not installed, such as SciPy.
     """
     judgement = judge(name, answer)
     if judgement.right:

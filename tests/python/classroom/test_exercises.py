@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 
 import pytest
 
@@ -77,6 +78,12 @@ def test_an_answer_of_the_wrong_type_gets_a_short_explanation() -> None:
     why = el.exercises.judge("1.3", lambda nodes: list(nodes)).why
     assert "must be True or False" in why
     assert len(why) < 300
+
+
+def test_a_missing_library_does_not_make_an_answer_wrong(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "scipy", None)
+    with pytest.raises(ModuleNotFoundError, match="this needs scipy"):
+        el.exercises.check("5.1", 304)
 
 
 def test_judging_an_answer_prints_nothing_and_uses_up_no_hint(
