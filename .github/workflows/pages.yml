@@ -1,7 +1,7 @@
 # Untested: this file has never run, because the project has no public address yet.
 #
-# Builds the documentation site and publishes it on GitHub Pages. Before the first run, choose
-# "GitHub Actions" as the source under Settings > Pages.
+# Builds the site, with the notebooks that run in a browser, and publishes it on GitHub Pages.
+# Before the first run, choose "GitHub Actions" as the source under Settings > Pages.
 name: Pages
 
 on:
@@ -20,16 +20,16 @@ jobs:
   build:
     name: Build the site
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: python3 -m venv .venv
-      - run: >-
-          .venv/bin/pip install --constraint dev/requirements-test.txt
-          '.[notebook]' furo myst-nb sphinx sphinx-design
-      - run: .venv/bin/python dev/generate/site.py
+      # It fetches the compiler that Pyodide itself was built with.
+      - uses: pypa/cibuildwheel@v4.3.5
+        with:
+          only: cp314-pyodide_wasm32 # the Python of pyodide_version in dev/cross.sh
+      - run: bash dev/site.sh --published wheelhouse/*.whl
       - uses: actions/upload-pages-artifact@v4
         with:
           path: build/site

@@ -181,15 +181,22 @@ def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
 
 
 def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
-    """Tells the reader of a notebook that its cells do not run on the site."""
-    if page.startswith("notebooks/"):
+    """Tells the reader of a notebook where its cells can run."""
+    if not page.startswith("notebooks/"):
+        return
+    if app.config.jupyterlite:
+        address = f"../lite/lab/index.html?path={page}.ipynb"
+        link = nodes.reference("", "", nodes.strong("", "Run in your browser"), refuri=address)
+        text = " to change the cells and solve the exercises. You do not need to install anything."
+        parts = [nodes.Text("This page shows saved outputs. "), link, nodes.Text(text)]
+    else:
         text = (
             f"This page shows saved outputs. To run the cells, open {page}.ipynb in JupyterLab. "
             "To crash nodes right here in your browser, open "
         )
         link = nodes.reference("", "the stories", refuri="../docs/teaching/stories.html")
-        note = nodes.note("", nodes.paragraph("", text, link, nodes.Text(".")))
-        next(tree.findall(nodes.section)).insert(1, note)
+        parts = [nodes.Text(text), link, nodes.Text(".")]
+    next(tree.findall(nodes.section)).insert(1, nodes.note("", nodes.paragraph("", "", *parts)))
 
 
 # --- the museum -----------------------------------------------------------------------------------
@@ -242,6 +249,8 @@ def setup(app: Any) -> None:
     """Called by Sphinx."""
     # The figures take most of the build's time. To draw only some: -D museum_figures=NAME,NAME
     app.add_config_value("museum_figures", el.museum.names(), "env")
+    # dev/site.sh sets this, because only then does the site have a JupyterLite to link to.
+    app.add_config_value("jupyterlite", False, "html")
     app.connect("builder-inited", add_runs)
     app.connect("source-read", show_run)
     app.connect("source-read", show_stories)
