@@ -26,7 +26,7 @@
 # Only by name:
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
-#   pyodide       the wheel for the browser, with the fast Python tests in Pyodide (emscripten, node)
+#   pyodide       the fast Python tests in Pyodide, and JupyterLite (emscripten, node, Chromium)
 #   platforms     Linux, Wine and Pyodide replay each other's traces, and their speeds are compared
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 . dev/cross.sh
@@ -219,6 +219,10 @@ group_pyodide() {
     local golden=test_runs_match_the_golden_files
     "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
     "${pytest[@]}" tests/python -m "not slow" -k "not $golden"
+
+    setup_browser
+    bash dev/site.sh -D museum_figures=double-vote
+    run_pytest -n 0 tests/jupyterlite  # one process, so that all notebooks share one kernel
 }
 
 group_platforms() {

@@ -74,7 +74,10 @@ def read(path: Path) -> NotebookNode:
 
 def _is_progress(output: NotebookNode) -> bool:
     """Whether the output is a progress bar, such as "4/28 [00:02<00:12"."""
-    return bool(re.search(r"\[\d\d:\d\d[<,]", output.get("data", {}).get("text/plain", "")))
+    bar = re.compile(r"\[\d\d:\d\d[<,]")
+    if output.get("name") == "stderr":  # in JupyterLite, it is text that blanks erase at the end
+        return all(bar.search(line) for line in output.text.splitlines() if line.strip())
+    return bool(bar.search(output.get("data", {}).get("text/plain", "")))
 
 
 def execute(notebook: NotebookNode) -> NotebookNode:
@@ -97,11 +100,16 @@ def execute(notebook: NotebookNode) -> NotebookNode:
     client.execute(env=env)
     for cell in copy.cells:
         if cell.cell_type == "code":
-            cell.outputs = [output for output in cell.outputs if not _is_progress(output)]
-        for output in cell.get("outputs", []):  # a widget lives as long as its kernel
-            output.get("data", {}).pop("application/vnd.jupyter.widget-view+json", None)
+            drop_widgets(cell)
     copy.metadata.pop("widgets", None)
     return copy
+
+
+def drop_widgets(cell: NotebookNode) -> None:
+    """Removes a code cell's progress bars and widgets, which live only as long as their kernel."""
+    cell.outputs = [output for output in cell.outputs if not _is_progress(output)]
+    for output in cell.outputs:
+        output.get("data", {}).pop("application/vnd.jupyter.widget-view+json", None)
 
 
 def write(path: Path, notebook: NotebookNode) -> None:
@@ -122,7 +130,7 @@ def differences(committed: NotebookNode, done: NotebookNode) -> list[str]:
     for number, (old, new) in enumerate(zip(committed.cells, done.cells, strict=True)):
         if old.cell_type != "code":
             continue
-        was, now = _compared(old), _compared(new)
+        was, now = compared(old), compared(new)
         if was != now:
             lines += [
                 f"cell {number}:",
@@ -131,7 +139,7 @@ def differences(committed: NotebookNode, done: NotebookNode) -> list[str]:
     return lines
 
 
-def _compared(cell: NotebookNode) -> list[str]:
+def compared(cell: NotebookNode) -> list[str]:
     """The parts of a cell's output that are compared, as lines."""
     lines = [f"execution {cell.execution_count}"]
     for output in _merged(cell.outputs):

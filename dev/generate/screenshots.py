@@ -2,9 +2,11 @@
 """Clicks through the debugger with every protocol, and saves a screenshot of each.
 
     dev/generate/screenshots.py [NAME...] [--nodes N] [--dark] [--width PIXELS] [--docs]
+    dev/generate/screenshots.py --jupyterlite
 
 The screenshots go to build/debugger. Each one shows a failover, after one click has crashed the
 leader and another has dropped a message. With --docs, it writes those in docs/images instead.
+With --jupyterlite, it writes docs/images/jupyterlite.png from the site that dev/site.sh has built.
 """
 
 from __future__ import annotations
@@ -20,7 +22,9 @@ sys.path.insert(0, str(ROOT))
 
 import electionlab as el  # noqa: E402
 from electionlab.debugger import Session  # noqa: E402
+from tests.browser.jupyter import open_notebook  # noqa: E402
 from tests.browser.pages import SCREENSHOTS, Watched, chromium  # noqa: E402
+from tests.jupyterlite import lite  # noqa: E402
 
 DOCS = ROOT / "docs" / "images"
 
@@ -133,6 +137,21 @@ def write_logs(browser: Any) -> None:
         watched.page.screenshot(path=DOCS / "debugger_logs.png")
 
 
+def write_jupyterlite(browser: Any) -> None:
+    """The screenshot of docs/guides/installation.md: the tour, after a click on the leader."""
+    view = {"width": 1280, "height": 860}
+    with (
+        lite.served() as site,
+        lite.offline(browser, site, viewport=view, color_scheme="light") as watched,
+    ):
+        page = watched.page
+        open_notebook(page, lite.address_of(site, f"{lite.TOUR}.ipynb"))
+        lite.replace_the_leader(page)
+        page.mouse.move(0, 0)
+        page.locator(".jp-Notebook h2").first.evaluate("heading => heading.scrollIntoView()")
+        page.screenshot(path=DOCS / "jupyterlite.png")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help="protocols; all if none is named")
@@ -140,10 +159,14 @@ def main() -> int:
     parser.add_argument("--dark", action="store_true")
     parser.add_argument("--width", type=int, default=1500)
     parser.add_argument("--docs", action="store_true")
+    parser.add_argument("--jupyterlite", action="store_true")
     chosen = parser.parse_args()
     names = chosen.names or list(el.protocols.PROTOCOLS)
     scheme = "dark" if chosen.dark else "light"
     with chromium() as browser:
+        if chosen.jupyterlite:
+            write_jupyterlite(browser)
+            return 0
         if chosen.docs:
             write_docs(browser)
             write_logs(browser)

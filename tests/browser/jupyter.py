@@ -84,13 +84,19 @@ def notebook(path: Path, *cells: str) -> None:
 def open_notebook(page: Page, address: str) -> None:
     """Opens a notebook, and waits until its kernel can run cells."""
     page.goto(address)
+    wait_for_kernel(page)
+
+
+def wait_for_kernel(page: Page) -> None:
+    """Waits until the kernel of the notebook that the page shows can run cells."""
     page.wait_for_function(
         """() => {
             const panel = window.jupyterapp?.shell.currentWidget;
             const kernel = panel?.sessionContext?.session?.kernel;
             return panel?.context?.isReady && panel.sessionContext.isReady &&
                 kernel?.connectionStatus === "connected" && kernel.status === "idle";
-        }"""
+        }""",
+        polling=100,
     )
     page.wait_for_selector("#jupyterlab-splash", state="detached")
 

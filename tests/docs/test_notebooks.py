@@ -149,6 +149,14 @@ def test_splitting_an_output_stream_is_not_a_difference(tmp_path: Path) -> None:
     assert (tmp_path / "whole").read_text() == (tmp_path / "pieces").read_text()
 
 
+def test_a_progress_bar_is_dropped_but_a_warning_is_kept() -> None:
+    texts = ["\r4/28 [00:02<00:12]", "\r      \r", "\r9/28 [00:04<00:09]\nUserWarning: odd\n"]
+    cell = nbformat.v4.new_code_cell("...")
+    cell.outputs = [nbformat.v4.new_output("stream", name="stderr", text=text) for text in texts]
+    notebooks.drop_widgets(cell)
+    assert [output.text for output in cell.outputs] == texts[2:]
+
+
 def test_a_cell_that_raises_fails() -> None:
     with pytest.raises(CellExecutionError, match="ZeroDivisionError"):
         notebooks.execute(notebook_of("1 / 0"))

@@ -1,0 +1,120 @@
+"""Runs every cell of every notebook in JupyterLite, and compares it with the committed output.
+
+A cell may stop only because it needs a library that this build of the site lacks, or a variable
+from such a cell. The report at the end lists those cells as NOTEBOOK[EXECUTION COUNT].
+"""
+
+from __future__ import annotations
+
+import ast
+import json
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import nbformat
+import pytest
+from playwright.sync_api import Page
+
+from tests.browser.jupyter import open_notebook
+from tests.jupyterlite.lite import address_of, offline, packages
+from tests.support import ROOT
+
+sys.path.insert(0, str(ROOT / "dev/generate"))
+import notebooks
+from jupyterlite import ONLY_IN_RELEASE
+
+IN_A_BROWSER = 'sys.platform == "emscripten"'
+
+
+def cpu_seconds(chromium: Any) -> float:
+    """The CPU time of Chromium's pages. Unlike the clock, it does not depend on other programs."""
+    processes = chromium.send("SystemInfo.getProcessInfo")["processInfo"]
+    return sum(process["cpuTime"] for process in processes if process["type"] == "renderer")
+
+
+def expected_in_a_browser(path: Path) -> nbformat.NotebookNode:
+    """The committed notebook or, if it does less work in a browser, a run here that does so too."""
+    notebook = notebooks.read(path)
+    shortened = [cell for cell in notebook.cells if IN_A_BROWSER in cell.source]
+    for cell in shortened:
+        assert 'print("In a browser' in cell.source, "a cell must say that it does less work"
+        cell.source = cell.source.replace(IN_A_BROWSER, "True")
+    return notebooks.execute(notebook) if shortened else notebook
+
+
+def assigned(source: str) -> set[str]:
+    """The names to which a cell gives a value."""
+    names = set()
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            names.add(node.id)
+        elif isinstance(node, ast.alias | ast.FunctionDef):
+            names.add(getattr(node, "asname", None) or node.name)
+    return names
+
+
+def missing_library(error: nbformat.NotebookNode, undefined: dict[str, str]) -> str:
+    """The library whose absence explains an error. Any other error fails the test."""
+    if "ModuleNotFoundError" in error.ename:
+        for library in set(ONLY_IN_RELEASE) - packages():
+            if library in error.evalue:
+                return library
+    name = re.sub(r"^name '(\w+)' is not defined$", r"\1", error.evalue)
+    assert name in undefined, "\n".join(error.traceback)
+    assert name != "el", "no cell can run, because a missing library is imported before electionlab"
+    return undefined[name]
+
+
+@pytest.fixture(scope="module")
+def page(site: str, browser: Any) -> Iterator[Page]:
+    """One kernel for all notebooks, because starting one takes longer than most notebooks."""
+    with offline(browser, site) as watched:
+        open_notebook(watched.page, address_of(site, notebooks.found()[0].name))
+        yield watched.page
+
+
+def execute(page: Page, source: str) -> list[nbformat.NotebookNode]:
+    """Sends code to the page's kernel, and returns its outputs."""
+    page.evaluate(
+        """code => {
+            const kernel = jupyterapp.shell.currentWidget.sessionContext.session.kernel;
+            const request = kernel.requestExecute({ code, stop_on_error: false }), messages = [];
+            window.done = null;
+            request.onIOPub = ({ header, content }) => messages.push({ header, content });
+            request.done.then(() => window.done = JSON.stringify(messages));
+        }""",
+        source,
+    )
+    messages = json.loads(page.wait_for_function("window.done", polling=100).json_value())
+    kinds = ("stream", "display_data", "execute_result", "error")
+    return [nbformat.v4.output_from_msg(m) for m in messages if m["header"]["msg_type"] in kinds]
+
+
+@pytest.mark.parametrize("path", notebooks.found(), ids=lambda path: path.stem)
+def test_notebook_prints_its_committed_outputs_in_the_browser(
+    path: Path, page: Page, browser: Any, record_property: Any
+) -> None:
+    chromium = browser.new_browser_cdp_session()
+    undefined: dict[str, str] = {}  # the library that stopped the cell which assigns each name
+    expected, found = {}, {}
+    assert execute(page, "%reset -f") == []
+    for committed in expected_in_a_browser(path).cells:
+        if committed.cell_type != "code":
+            continue
+        cell = nbformat.from_dict(committed)
+        began = cpu_seconds(chromium)
+        cell.outputs = execute(page, cell.source)
+        cpu_s = cpu_seconds(chromium) - began
+        notebooks.drop_widgets(cell)
+        name, needs = f"{path.name[:2]}[{cell.execution_count}]", None
+        if cell.outputs and cell.outputs[-1].output_type == "error":
+            needs = missing_library(cell.outputs.pop(), undefined)
+            undefined |= dict.fromkeys(assigned(cell.source), needs)
+        found[name] = notebooks.compared(cell)
+        # What a cell printed before it stopped must be right too.
+        expected[name] = notebooks.compared(committed)[: len(found[name]) if needs else None]
+        record_property("cell", {"name": name, "cpu_s": cpu_s, "needs": needs})
+    assert found == expected
