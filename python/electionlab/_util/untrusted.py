@@ -16,6 +16,7 @@ import io
 import json
 import math
 import os
+import re
 import stat
 import sys
 import unicodedata
@@ -51,6 +52,7 @@ _KINDS = {
 #: enough, because even an empty member takes time to decompress.
 _MAX_MEMBERS = 10_000
 _BLOCK = 1 << 20
+_NOT_STRUCTURE = bytes(set(range(256)) - set(b'"[]{}'))
 
 
 class UntrustedFileError(ValueError):
@@ -198,13 +200,28 @@ def parse_json(text: bytes) -> Any:
     """
     if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
         raise ValueError(f"more than {MAX_VALUES:,} values")
-    try:
-        value = json.loads(
-            text.decode(), parse_constant=_reject_constant, object_pairs_hook=_unique_keys
-        )
-    except RecursionError:
-        raise ValueError(f"nested deeper than {MAX_DEPTH}") from None
-    return check_depth(value)
+    check_nesting(text)
+    return check_depth(
+        json.loads(text.decode(), parse_constant=_reject_constant, object_pairs_hook=_unique_keys)
+    )
+
+
+def check_nesting(text: bytes) -> None:
+    """Raises ValueError if a JSON text is nested too deeply to be given to `json.loads`.
+
+    Catching RecursionError is not enough, because in a browser the stack overflows first, and that
+    ends the interpreter.
+    """
+    if text.count(b"[") + text.count(b"{") <= MAX_DEPTH:
+        return
+    signs = text.replace(rb"\\", b"").replace(rb"\"", b"").translate(None, _NOT_STRUCTURE)
+    depth = 0
+    for bracket in re.sub(rb'"[^"]*"?', b"", signs):
+        depth += 1 if bracket in b"[{" else -1
+        if depth > MAX_DEPTH:
+            raise ValueError(f"nested deeper than {MAX_DEPTH}")
+        if depth <= 0:
+            return  # the parser stops here too
 
 
 def check_depth(value: Any) -> Any:

@@ -10,6 +10,8 @@ import math
 import re
 from typing import Any
 
+from electionlab._util.untrusted import check_nesting
+
 _MONTHS = "Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec"
 _STAMP = re.compile(
     rf"(?P<day>2\d\d\d[-/]\d\d[-/]\d\d|(?:{_MONTHS}) [ \d]?\d)[T ](?P<clock>\d\d:\d\d:\d\d)"
@@ -86,6 +88,7 @@ def split(text: str, keyword: str, year: int) -> Line | None:
         if not found:
             return _plain(text, keyword, year)
         brace = found.start()
+        check_nesting(text[brace:].encode())
         return _structured(text[:brace], json.loads(text[brace:]), keyword, year)
     except (ValueError, TypeError, OverflowError, OSError, RecursionError):
         return None

@@ -382,6 +382,7 @@ def test_a_bad_entry_of_a_sweep_file_is_named(entry: str, said: str, tmp_path: P
         _command("sweep", "--out", str(tmp_path / "x.parquet"))(path)
 
 
+@pytest.mark.needs("posix")  # other systems store the zeros
 def test_a_sparse_journal_is_not_read(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     path.write_bytes(b"ELSWEEP1")
@@ -401,3 +402,13 @@ def test_a_result_has_only_numeric_measures_with_plain_names(tmp_path: Path) -> 
     parquet.write_table(table.append_column("\x1b[2J", [[1.0]]), path)
     with pytest.raises(ValueError, match="a column"):
         Sweep.read_parquet(path)
+
+
+@pytest.mark.parametrize("text", ["[" * 99, "]" * 99, '"' + "[" * 99, "\\", "{\\" * 99 + '"'])
+def test_brackets_in_strings_do_not_count_as_nesting(text: str) -> None:
+    def nested(depth: int) -> bytes:
+        return f"{f'[{json.dumps(text)},' * depth}0{']' * depth}".encode()
+
+    untrusted.check_nesting(nested(untrusted.MAX_DEPTH))
+    with pytest.raises(ValueError, match="nested deeper"):
+        untrusted.check_nesting(nested(untrusted.MAX_DEPTH + 1))

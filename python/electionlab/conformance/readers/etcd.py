@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from electionlab._util.untrusted import MAX_TEXT, shown
+from electionlab._util.untrusted import MAX_TEXT, check_nesting, shown
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
@@ -57,8 +57,9 @@ def read(lines: Iterable[bytes]) -> Record:
         # Skip any text that a log collector or "go test" has put in front of the JSON.
         start = max(0, text.find(b"{"))
         try:
+            check_nesting(text[start:])
             row = json.loads(text[start:].decode(errors="replace"))
-        except (ValueError, RecursionError):
+        except ValueError:
             # Report the line as damaged only if it ends with a newline. Otherwise it is the file's
             # last line, which was cut short when the process died.
             if text.endswith(b"\n"):

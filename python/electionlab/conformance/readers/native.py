@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from electionlab._util.labels import checked_label, ranked, read_nodes
+from electionlab._util.untrusted import check_nesting
 from electionlab._util.validation import whole_number
 from electionlab.conformance.record import NOBODY, Disk, Log, Message, RaftEvent, Record, number
 from electionlab.conformance.rules import RULES
@@ -63,8 +64,9 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
         reader = _Reader(header)
         for line, text in enumerate(lines, start=2):
             try:
+                check_nesting(text)
                 row = json.loads(text.decode())
-            except (ValueError, RecursionError):
+            except ValueError:
                 # Skip a damaged line. The number of rows read then differs from the number in the
                 # header, so the code below marks the recorded run as incomplete.
                 continue
