@@ -85,6 +85,10 @@ EL_SMALL FieldInfo field_info(std::string_view name) {
         info.high = std::in_range<std::int64_t>(std::numeric_limits<T>::max())
                         ? static_cast<std::int64_t>(std::numeric_limits<T>::max())
                         : INT64_MAX;
+        // In WebAssembly, `std::size_t` has the limits of a `NodeId`, but it does not name a node.
+        if (!std::same_as<T, NodeId> && info.is_node()) {
+            --info.high;
+        }
     } else if constexpr (TimeField<T>) {
         info.type = FieldType::duration;
     } else if constexpr (NodeIds<T>) {
