@@ -31,7 +31,12 @@ class Placeholder:
     def _skip(self, *_: Any, **__: Any) -> Any:
         pytest.skip(f"needs {self._library}", allow_module_level=True)
 
-    __call__ = __getitem__ = __iter__ = __instancecheck__ = _skip
+    __call__ = __contains__ = __eq__ = __getitem__ = __instancecheck__ = __iter__ = __len__ = _skip
+    __reduce_ex__ = _skip
+    __hash__ = object.__hash__
+
+    def __bool__(self) -> bool:
+        return True
 
     def __getattr__(self, name: str) -> Placeholder:
         # pytest searches a file's variables for tests and fixtures.
@@ -71,9 +76,11 @@ def pytest_collection() -> Generator[None, object, object]:
 def pytest_runtest_call() -> Generator[None]:
     try:
         return (yield)
-    except ModuleNotFoundError as error:
-        if error.name in MISSING:
-            pytest.skip(f"needs {error.name}")
+    except (ModuleNotFoundError, pytest.fail.Exception) as error:
+        # `pytest.warns` replaces an exception with its own complaint that nothing has warned.
+        cause = error if isinstance(error, ModuleNotFoundError) else error.__context__
+        if isinstance(cause, ModuleNotFoundError) and cause.name in MISSING:
+            pytest.skip(f"needs {cause.name}")
         raise
 
 

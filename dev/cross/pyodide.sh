@@ -25,7 +25,9 @@ install_in_pyodide() {
 
 # pyodide_python (SCRIPT | -m MODULE | -c CODE) [ARGUMENT...]: runs Python in Pyodide, and returns
 # its exit code. It sees the checkout, the current folder and the packages that were last installed.
+# Pyodide has no thread or timer that could end a test that hangs, so the time limit is out here.
 pyodide_python() {
-    "$tools/emscripten/bin/node" "$root/dev/cross/pyodide_python.mjs" \
+    timeout --foreground --verbose 30m \
+        "$tools/emscripten/bin/node" "$root/dev/cross/pyodide_python.mjs" \
         "$tools/node_modules/pyodide" "$pyodide_packages" "$root" "$@"
 }

@@ -28,6 +28,14 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
 
     See `electionlab.Trace.acknowledged` for the details.
     """
+    spans = _acknowledged_spans(trace, within_ms)
+    lines = [(begin, until, trace.labels[n - 1], term) for begin, until, n, term in spans]
+    types = {"from_ms": "float64", "to_ms": "float64", "node": tables.NODE, "epoch": "int64"}
+    return tables.table(trace, lines, types)
+
+
+def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, float, int, int]]:
+    """Returns these periods in order, as (from_ms, to_ms, the leader's number, term)."""
     if trace.protocol not in ("raft", "raft_with_workload"):
         raise ValueError(
             f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_with_workload'"
@@ -111,9 +119,7 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
             open_span[node] = (begin, until)
     for node in sorted(open_span):
         close(node, end)
-    lines = [(begin, until, trace.labels[n - 1], term) for begin, until, n, term in sorted(spans)]
-    types = {"from_ms": "float64", "to_ms": "float64", "node": tables.NODE, "epoch": "int64"}
-    return tables.table(trace, lines, types)
+    return sorted(spans)
 
 
 def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
@@ -122,7 +128,7 @@ def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
     See `electionlab.Trace.acknowledged_share` for the details.
     """
     total, reached = 0.0, 0.0
-    for begin, end in acknowledged(trace, within_ms=within_ms)[["from_ms", "to_ms"]].to_numpy():
+    for begin, end, _, _ in _acknowledged_spans(trace, within_ms):
         total += max(end - max(begin, reached), 0.0)
         reached = max(reached, end)
     return total / trace.end_ms if trace.end_ms > 0 else float("nan")

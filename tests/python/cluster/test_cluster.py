@@ -20,6 +20,7 @@ import numpy as np
 import pytest
 
 import electionlab as el
+from electionlab._util.optional import require
 from tests.support import ENGINE, messages_in_flight, settled, whole_state
 from tests.waiting import DEADLINE_S, ctrl_c_after, ctrl_c_raises, read_until, wait_until
 
@@ -310,6 +311,7 @@ def test_metrics_and_reports_are_tables() -> None:
     assert "<table>" in after._repr_html_()
     assert after["seed"] == cluster.fault_report["seed"] == cluster.seed == 7
     assert "leader_changes" in after._repr_html_()
+    require("matplotlib")
     assert f"<td>{cluster.leader}</td>" in cluster._repr_html_()
 
 

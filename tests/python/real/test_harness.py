@@ -13,7 +13,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real.harness import golang, supervisor
+from electionlab.real.harness import golang
 from electionlab.real.harness.etcd_client import Gateway, GatewayError
 from electionlab.real.harness.processes import Processes
 from electionlab.real.harness.proxy import Proxy
@@ -38,6 +38,7 @@ def path_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
         ("ZooKeeperEnsemble", "apt-get install default-jre-headless"),
     ],
 )
+@pytest.mark.needs("linux")
 def test_a_missing_program_says_how_to_install_it(cluster: str, command: str) -> None:
     with pytest.raises(el.real.NotInstalledError, match=command):
         getattr(el.real, cluster)()
@@ -47,6 +48,7 @@ def test_a_missing_program_says_how_to_install_it(cluster: str, command: str) ->
     ("version", "accepted"),
     [("1.9.7", False), ("1.25.14", False), ("1.26.0", True), ("1.27rc1", True), ("2.0", True)],
 )
+@pytest.mark.needs("linux")
 def test_a_go_compiler_that_is_too_old_is_refused(
     path_folder: Path, version: str, accepted: bool
 ) -> None:
@@ -60,6 +62,7 @@ def test_a_go_compiler_that_is_too_old_is_refused(
             golang.compiler()
 
 
+@pytest.mark.needs("linux")
 def test_invalid_settings_are_refused() -> None:
     with pytest.raises(ValueError, match=r"election_ms=400: must be .*500"):
         el.real.EtcdCluster(heartbeat_ms=100, election_ms=400)
@@ -81,6 +84,7 @@ def test_invalid_settings_are_refused() -> None:
 @pytest.mark.parametrize(
     "endpoints", [[], "127.0.0.1:2379", ["127.0.0.1"], ["https://name:secret@host:2379"]]
 )
+@pytest.mark.needs("threads")
 def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
     with pytest.raises(ValueError, match="endpoints="):
         el.real.EtcdCluster(endpoints=endpoints)
@@ -88,6 +92,7 @@ def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
         el.real.Contest(endpoints=endpoints, recipe="etcd")
 
 
+@pytest.mark.needs("threads")
 def test_an_endpoint_that_does_not_answer_is_reported() -> None:
     ensemble = el.real.ZooKeeperEnsemble(endpoints=["127.0.0.1:1"])
     ensemble.start_within_s = 0
@@ -95,6 +100,7 @@ def test_an_endpoint_that_does_not_answer_is_reported() -> None:
         ensemble.start()
 
 
+@pytest.mark.needs("linux")
 def test_two_clusters_never_get_the_same_port() -> None:
     with Processes() as one, Processes() as other:
         ports = one.reserve_ports(1)
@@ -113,6 +119,7 @@ def test_the_gateway_authenticates_again_after_a_failure(monkeypatch: pytest.Mon
         assert gateway._headers() == {"Authorization": "second"}
 
 
+@pytest.mark.needs("linux")
 def test_a_zookeeper_member_is_called_back_through_its_proxy() -> None:
     proxy = Proxy([{"port": 23881, "listen": 24881}])
     for version in (-65536, -65535):
@@ -122,9 +129,12 @@ def test_a_zookeeper_member_is_called_back_through_its_proxy() -> None:
 
 
 @pytest.mark.parametrize(("text", "priority"), [("/autogroup-7 nice -10\n", "-10"), ("", "")])
+@pytest.mark.needs("linux")
 def test_the_supervisor_reads_the_callers_priority(
     monkeypatch: pytest.MonkeyPatch, text: str, priority: str
 ) -> None:
     # In some containers, processes are in no autogroup, and the file is empty.
+    from electionlab.real.harness import supervisor
+
     monkeypatch.setattr(supervisor, "open", lambda *_: io.StringIO(text), raising=False)
     assert supervisor._group_priority(7) == priority

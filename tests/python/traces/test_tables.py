@@ -11,6 +11,7 @@ import pandas as pd
 import pytest
 
 import electionlab as el
+from electionlab._util import system
 from tests.python.traces.test_trace import busy_cluster
 from tests.support import messages_in_flight, settled
 
@@ -133,7 +134,9 @@ def test_without_pandas_a_table_names_the_extra(
 ) -> None:
     trace = settled(el.Raft(3)).trace
     monkeypatch.setitem(sys.modules, "pandas", None)
-    with pytest.raises(ModuleNotFoundError, match=r"electionlab\[sweep\]"):
+    with pytest.raises(
+        ModuleNotFoundError, match="`import pandas`" if system.BROWSER else r"electionlab\[sweep\]"
+    ):
         getattr(trace, table)()
     assert trace.to_mermaid()
 

@@ -64,7 +64,7 @@ MISTAKES: list[tuple[str, type[Exception] | None, str]] = [
     ("el.Raft(3, quorum=2)", ValueError, "quorum at_least"),
     ("el.Raft(3, mutations='double_vote')", ValueError, "mutations"),
     ("el.Raft(3, mutations=['double_votes'])", ValueError, "'double_vote'?"),
-    ("el.RaftLog(3, max_entries=sys.maxsize)", ValueError, f"max_entries {2**52}"),
+    ("el.RaftLog(3, max_entries=2**63 - 1)", ValueError, f"max_entries {2**52}"),
     ("el.Raft(5).pre_vote = True", AttributeError, "replace(pre_vote="),
     ("c.seed = 3", AttributeError, "Cluster("),
     ("c.network = el.Network()", AttributeError, "set_link"),
