@@ -21,10 +21,13 @@ class Value {
     Value() = default;
     Value(bool v) : data_(v) {}
     Value(int v) : data_(std::int64_t{v}) {}
-    Value(std::int64_t v) : data_(v) {}
+    // Systems differ in which of these four types `std::int64_t` and `std::size_t` are.
+    Value(long v) : data_(std::int64_t{v}) {}
+    Value(long long v) : data_(std::int64_t{v}) {}
+    Value(unsigned long v) : data_(static_cast<std::int64_t>(v)) {}
+    Value(unsigned long long v) : data_(static_cast<std::int64_t>(v)) {}
     /// `std::uint32_t` is the type `NodeId`, so this constructor makes a node id (see `is_node`).
     Value(std::uint32_t v) : data_(std::int64_t{v}), is_node_(true) {}
-    Value(std::uint64_t v) : data_(static_cast<std::int64_t>(v)) {}
     Value(double v) : data_(v) {}
     Value(const char* v) : data_(std::string(v)) {}
     Value(std::string_view v) : data_(std::string(v)) {}

@@ -71,7 +71,7 @@ TEST_CASE("trials: a trial without a leader to crash is not measured", "[sweep]"
         const double at = table.from_ms[i];
         CAPTURE(i, at);
         // Repeat the trial as an ordinary simulation, to see whether it has a leader at that time.
-        Story s("raft", 5, Dict{}, Dict{{"seed", 3}, {"trial", std::uint64_t{i}}}, false);
+        Story s("raft", 5, Dict{}, Dict{{"seed", 3}, {"trial", i}}, false);
         s.until(at);
         REQUIRE(table.measured[i] == (s.leader() != no_node ? 1 : 0));
         hits += table.measured[i];
@@ -109,8 +109,7 @@ TEST_CASE("trials: the stages are measured from the crash, even if the next lead
         REQUIRE(table.followed_ms[i] >= table.elected_ms[i]);
         REQUIRE(table.agreed_ms[i] >= table.elected_ms[i]);
         Story s("raft", 5, Dict{},
-                merged(merged(Dict{{"seed", 3}, {"initial_leader", 5}}, lossy),
-                       Dict{{"trial", std::uint64_t{i}}}),
+                merged(merged(Dict{{"seed", 3}, {"initial_leader", 5}}, lossy), Dict{{"trial", i}}),
                 false);
         s.until(table.from_ms[i]);
         const auto earlier = s->monitor().failovers().size();
