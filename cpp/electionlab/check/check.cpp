@@ -11,7 +11,6 @@
 #include "electionlab/core/names.h"
 #include "electionlab/node/election_safety.h"
 #include "electionlab/sim/action.h"
-#include "electionlab/system/system.h"
 
 namespace electionlab::check {
 namespace {
@@ -345,8 +344,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     request.space.commands = request.rules.commands;
     request.space.pinned = pinned_nodes(request.rules, protocol, members);
     request.search.reduction = one_of(in, "reduction", Reduction::none);
-    request.search.threads = static_cast<int>(
-        os::usable_threads(static_cast<unsigned>(in.integer("threads", 1, 1, 256))));
+    request.search.threads = static_cast<int>(in.integer("threads", 1, 1, 256));
     request.search.stop_at_first = in.boolean("stop_at_first", true);
     request.search.order = one_of(in, "search", Order::breadth);
     request.search.exact = in.boolean("exact", false);

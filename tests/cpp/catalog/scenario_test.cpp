@@ -55,7 +55,7 @@ TEST_CASE("scenario: a wrong output is replaced by the actual one", "[scenario]"
 
 TEST_CASE("scenario: a number is decimal, with an optional exponent", "[scenario][format]") {
     const auto after = [](const std::string& ms) {
-        const std::string text = "cluster raft nodes=3\nrun for_ms=" + ms + "\nstep\n----\n";
+        const std::string text = "cluster raft nodes=3\nrun for_ms=" + ms + "\nleaders\n----\n";
         return run_scenario(text).substr(text.size());
     };
     CHECK(after("400.5") != after("100.5"));
