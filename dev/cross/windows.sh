@@ -7,9 +7,10 @@ setup_wine() {
     command -v wine >/dev/null || apt_install wine wine64
     export WINEPREFIX=$wine_prefix WINEDEBUG=-all
     # NumPy needs functions that only Microsoft's ucrtbase has, which lies beside python.exe. Python
-    # crashes in Wine's WMI (wbemprox), and does without it. The others would open dialogs, or add
-    # entries to the desktop's menus.
-    export WINEDLLOVERRIDES="ucrtbase=n,b;wbemprox,mscoree,mshtml,winemenubuilder.exe,winedbg.exe="
+    # crashes in Wine's WMI (wbemprox), and does without it. Wine's desktop (explorer) would keep
+    # the pipes of the process that starts it open. The others would open dialogs or change menus.
+    export WINEDLLOVERRIDES="ucrtbase=n,b;wbemprox,explorer.exe,mscoree,mshtml="
+    WINEDLLOVERRIDES+=";winemenubuilder.exe,winedbg.exe="
     [ ! -e "$WINEPREFIX/.done" ] || return 0
     say "making a Wine prefix"
     in_wine winecfg -v win10
