@@ -15,6 +15,7 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
+from electionlab._util import system
 from electionlab.auditing.causes import CAUSES
 from electionlab.auditing.run import EXAMPLE
 from electionlab.cli import app
@@ -291,7 +292,8 @@ def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
     files = replaced(
         replaced(files_of("example"), "member2", evil), "fdatasync", "fdatasync" + evil
     )
-    (logs := tmp_path / "<blink>\x1b[2J").mkdir()
+    logs = tmp_path / ("\u202e" if system.WINDOWS else "<blink>\x1b[2J")  # as the system allows
+    logs.mkdir()
     audit = audit_of(files, logs)
     out = {name: tmp_path / name for name in ("html", "debugger", "csv", "save")}
     result = CliRunner().invoke(app, ["audit", str(logs), *(f"--{n}={p}" for n, p in out.items())])

@@ -404,27 +404,22 @@ def test_a_hostile_submission_does_not_affect_the_grades_of_other_files(tmp_path
         "forged": lambda p: p.update(name=forged),
         "long": lambda p: p.update(name="x" * 100_000),
         "=HYPERLINK(1)": lambda p: None,
-        "eve\n\x1b[8m\u202e": lambda p: None,
+        "eve\u202e": lambda p: None,
     }
     for name, change in changes.items():
         _split().trace.save(tmp_path / f"{name}.jsonl")
         _rewrite_header(tmp_path / f"{name}.jsonl", change)
-    os.mkfifo(tmp_path / "pipe.jsonl")
-    (tmp_path / "zero.jsonl").symlink_to("/dev/zero")
-    (tmp_path / "nowhere.jsonl").symlink_to("nothing")
-    (tmp_path / "circle.jsonl").symlink_to("circle.jsonl")
     (tmp_path / "folder.jsonl").mkdir()
     _split().trace.save(tmp_path / "folder.jsonl" / "ann.jsonl")
     grades = el.classroom.grade(tmp_path, "two_leaders")
     assert {one.who: one.passed for one in grades} == {
-        "=HYPERLINK(1)": True, "circle": False, "deep": False, "eve\\n\\x1b[8m\\u202e": True,
-        "folder.jsonl/ann": True, "forged": False, "long": False, "nowhere": False, "pipe": False,
-        "surrogate": False, "zero": False,
+        "=HYPERLINK(1)": True, "deep": False, "eve\\u202e": True, "folder.jsonl/ann": True,
+        "forged": False, "long": False, "surrogate": False,
     }  # fmt: skip
     table = tmp_path / "grades.csv"
     result = call(tmp_path, "-t", "two_leaders", "--csv", table, code=1)
     said = result.stdout.splitlines()
-    assert "3 of 11 passed" in said
+    assert "3 of 7 passed" in said
     assert all(line.isprintable() and len(line) < 2000 for line in said)
     assert "eve: passed (two_leaders)" not in said
     assert json.loads(call(tmp_path, "-t", "two_leaders", "--json", code=1).stdout)["left_out"] == [
@@ -434,6 +429,21 @@ def test_a_hostile_submission_does_not_affect_the_grades_of_other_files(tmp_path
         rows = list(csv.DictReader(file))
     assert rows[0]["who"] == "'=HYPERLINK(1)"
     assert not any((cell or "x")[0] in "=+-@" for row in rows for cell in row.values())
+
+
+@pytest.mark.needs("posix")
+def test_pipes_links_and_control_codes_in_names_do_not_affect_other_grades(tmp_path: Path) -> None:
+    _split().trace.save(tmp_path / "eve\n\x1b[8m.jsonl")
+    os.mkfifo(tmp_path / "pipe.jsonl")
+    (tmp_path / "zero.jsonl").symlink_to("/dev/zero")
+    (tmp_path / "nowhere.jsonl").symlink_to("nothing")
+    (tmp_path / "circle.jsonl").symlink_to("circle.jsonl")
+    assert {one.who: one.passed for one in el.classroom.grade(tmp_path, "two_leaders")} == {
+        "circle": False, "eve\\n\\x1b[8m": True, "nowhere": False, "pipe": False, "zero": False,
+    }  # fmt: skip
+    said = call(tmp_path, "-t", "two_leaders", code=1).stdout.splitlines()
+    assert "1 of 5 passed" in said
+    assert all(line.isprintable() for line in said)
 
 
 def test_file_names_from_editors_and_browsers_are_recognised(tmp_path: Path) -> None:
@@ -449,12 +459,12 @@ def test_file_names_from_editors_and_browsers_are_recognised(tmp_path: Path) -> 
     (folder / "empty").mkdir()
     grades = el.classroom.grade(folder, "two_leaders")
     assert all(one.passed for one in grades)
-    ann = [f"{folder}/ann.json", f"{folder}/ann.jsonl"]
+    ann = [str(folder / "ann.json"), str(folder / "ann.jsonl")]
     assert sorted(one.who for one in grades) == sorted(["a", "b", "c", "d (1)", *ann])
     assert set(grades.left_out) == {
-        f"{folder}/notes.pdf", f"{folder}/._a.jsonl", f"{folder}/empty/ (empty)",
+        str(folder / "notes.pdf"), str(folder / "._a.jsonl"), f"{folder / 'empty'}/ (empty)",
     }  # fmt: skip
-    assert f"left out: {folder}/notes.pdf" in call(folder, "-t", "two_leaders", code=0).stdout
+    assert f"left out: {folder / 'notes.pdf'}" in call(folder, "-t", "two_leaders", code=0).stdout
 
 
 def _student(seed: int, cut_at: float, until: float) -> el.Cluster:

@@ -13,6 +13,7 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
+from electionlab._util import system
 from electionlab.cli import app, demo, full_demo
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
@@ -85,14 +86,16 @@ def test_the_next_steps_name_the_programs_by_path_unless_the_shell_finds_them(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sysconfig, "get_path", lambda _: str(scripts))
 
-    def audit() -> list[str]:
-        return shlex.split(demo.next_steps(Path("out"))["your cluster"])[:-2]
+    def audit() -> list[Path]:
+        step = demo.next_steps(Path("out"))["your cluster"]
+        return [Path(word) for word in shlex.split(step.replace("\\", "/"))[:-2]]
 
-    assert audit() == [sys.executable, "-m", "electionlab"]
-    (scripts / "electionlab").touch(mode=0o755)
-    assert audit() == ["my env/bin/electionlab"]
+    assert audit() == [Path(sys.executable), Path("-m"), Path("electionlab")]
+    program = "electionlab.exe" if system.WINDOWS else "electionlab"
+    (scripts / program).touch(mode=0o755)
+    assert audit() == [Path("my env/bin", program)]
     monkeypatch.setenv("PATH", str(scripts))
-    assert audit() == ["electionlab"]
+    assert audit() == [Path("electionlab")]
 
 
 def test_the_next_steps_offer_a_notebook_only_in_a_clone(
