@@ -30,6 +30,7 @@ END
 # in_wine PROGRAM [ARGUMENT...]: runs a Windows program, and returns its exit code. Afterwards it
 # stops Wine's server, and with it every process that the program has left behind.
 in_wine() (
+    set -o pipefail
     trap 'wineserver -k || true' EXIT
     # Python does not start under Wine if a standard stream is a file, so each gets a pipe. The
     # variables that describe the host's Python would mislead that of Windows.
