@@ -17,6 +17,7 @@ FEATURES = {
     "threads": (system.HAS_THREADS, "threads"),
     "processes": (system.HAS_THREADS, "a second process"),
     "posix": (system.LINUX or system.MACOS, "POSIX signals, pipes, links or permissions"),
+    "names": (not system.WINDOWS, "file names that Windows forbids"),
     "linux": (system.LINUX, "Linux"),
     "libraries": (system.HAS_LIBRARIES, "to build or load a C++ library"),
 }

@@ -20,6 +20,15 @@ ELECT_ONCE: list[Any] = [
 ]
 
 
+def no_such_file() -> str:
+    """This system's words for a missing file."""
+    try:
+        (ROOT / "no such file").stat()
+    except FileNotFoundError as error:
+        return str(error.strerror)
+    raise AssertionError("the file exists")
+
+
 def peak_memory() -> int:
     """The most memory that this process has ever used, in bytes."""
     if system.BROWSER:

@@ -66,7 +66,8 @@ install_in_windows() {
 # add_windows_test_packages FOLDER PYTHON_VERSION: lets that environment import what the tests need.
 # The host unpacks these packages once, because pip takes minutes for them under Wine.
 add_windows_test_packages() {
-    local packages=$tools/windows-$2-test-packages
+    # By the folder's name, a sweep tells installed packages from the user's own code.
+    local packages=$tools/windows-$2-tests/site-packages
     [ -d "$packages" ] || rm -f "$venv/.done-windows-$2"
     once "windows-$2" unpack_for_windows "$2" "$packages" pytest pytest-timeout pytest-xdist \
         hypothesis jsonschema matplotlib pandas scipy tomli pyarrow distributed loky anywidget networkx

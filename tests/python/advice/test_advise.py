@@ -134,7 +134,7 @@ def test_timeouts_below_the_default_need_known_pauses() -> None:
 
 
 def test_advise_exits_with_1_if_no_setting_can_be_recommended(tmp_path: Path) -> None:
-    ran = command(f"etcd --setting 10/50 --round-trip 400 --plot {tmp_path}/a.png")
+    ran = command(f"etcd --setting 10/50 --round-trip 400 --plot '{tmp_path}/a.png'")
     assert ran.exit_code == 1
     assert "None of these settings" in ran.output
     assert (tmp_path / "a.png").exists()

@@ -59,7 +59,9 @@ def merged(files: Files, form: str = "{line}") -> Files:
     every = [(at, n, line) for n, lines in enumerate(files.values()) for at, line in timed(lines)]
     return {
         "all": [
-            form.format(line=line, quoted=json.dumps(line), n=n, at=_utc(at), us=int(at * 1e6))
+            form.format(
+                line=line, quoted=json.dumps(line), n=n, at=_utc(at), s=at, us=int(at * 1e6)
+            )
             for at, n, line in sorted(every, key=lambda entry: entry[0])
         ]
     }
@@ -88,7 +90,7 @@ LOSSLESS: dict[str, Callable[[Files], Files]] = {
     "kubectl": lambda files: merged(files, "[pod/db-{n}/db] {at:%FT%T.%f}000Z {line}"),
     "compose": lambda files: merged(files, "\x1b[36mdb{n}-1  |\x1b[0m {line}\r"),
     "journal": lambda files: merged(files, "{at:%b %d %T} host{n} db[71{n}]: {line}"),
-    "journal_unix": lambda files: merged(files, "{at:%s.%f} host{n} db[71{n}]: {line}"),
+    "journal_unix": lambda files: merged(files, "{s:.6f} host{n} db[71{n}]: {line}"),
     "journal_german": lambda files: merged(files, "Dez {at:%d %T} host{n} db[71{n}]: {line}"),
     "journal_spaced": wrapped('{{ "__REALTIME_TIMESTAMP" : "{us}", "MESSAGE" : {quoted} }}'),
     "newest_first": lambda files: {name: lines[::-1] for name, lines in files.items()},

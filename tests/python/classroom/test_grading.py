@@ -18,6 +18,7 @@ from typer.testing import CliRunner, Result
 import electionlab as el
 from electionlab.classroom.goals import GOALS
 from electionlab.cli import app
+from tests.support import no_such_file
 
 
 def _failover() -> el.Cluster:
@@ -567,7 +568,7 @@ def test_the_command_lists_tasks_grades_files_and_reports_errors(tmp_path: Path)
         ((good,), "--task: must be one of"),
         (("-t", "failover"), "TRACE: must be at least one"),
         ((good, "-t", "nothing"), "task='nothing'"),
-        ((good, "-t", tmp_path / "no.json"), "No such file"),
+        ((good, "-t", tmp_path / "no.json"), no_such_file()),
         ((tmp_path / "no.jsonl", "-t", "failover"), "there is no such file"),
     ):
         result = call(*arguments, code=2)

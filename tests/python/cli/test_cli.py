@@ -21,7 +21,7 @@ from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
 from tests.python.cli.helpers import PNG, call, document, refused
 from tests.python.cli.helpers import in_a_folder as in_a_folder
-from tests.support import ELECT_ONCE, ENGINE, ROOT
+from tests.support import ELECT_ONCE, ENGINE, ROOT, no_such_file
 from tests.waiting import DEADLINE_S, read_until
 
 SCENARIO = ROOT / "tests" / "scenarios" / "bully" / "textbook.scenario"
@@ -189,7 +189,7 @@ def test_bad_trace_files_are_refused() -> None:
     for name, data in bad.items():
         Path(name).write_bytes(data)
         assert name in refused("run", name)
-    assert refused("run", "missing.jsonl") == "missing.jsonl: No such file or directory"
+    assert refused("run", "missing.jsonl") == f"missing.jsonl: {no_such_file()}"
     assert "directory" in refused("run", ".")
 
 
@@ -212,7 +212,7 @@ def test_bad_scenarios_are_refused() -> None:
     assert refused("run", "bad.scenario").startswith("bad.scenario: line 2: ")
     Path("a.scenario").write_bytes(b"\xff\xfe\xff")
     assert refused("run", "a.scenario") == "a.scenario: not a scenario: it is not UTF-8 text"
-    assert refused("run", "missing.scenario") == "missing.scenario: No such file or directory"
+    assert refused("run", "missing.scenario") == f"missing.scenario: {no_such_file()}"
 
 
 # --- list and study fig16 -------------------------------------------------------------------------
@@ -291,8 +291,8 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("run raft --cut 1/2/3@5", "--cut '1/2/3@5': must be FROM/TO@TIME"),
         ("run raft --heal x", "--heal 'x'"),
         ("run raft --plot x.foo", "--plot 'x.foo': must end in one of .png, .svg, .pdf"),
-        ("run raft --plot no/x.png", "--plot 'no/x.png': there is no folder 'no'"),
-        ("run raft --trace no/x", "--trace 'no/x': there is no folder 'no'"),
+        ("run raft --plot no/x.png", f"--plot {str(Path('no/x.png'))!r}: there is no folder 'no'"),
+        ("run raft --trace no/x", f"--trace {str(Path('no/x'))!r}: there is no folder 'no'"),
         ("run raft --trace .", "--trace '.': must be a file, not a folder"),
         (
             "study fig16 --model x",
@@ -303,7 +303,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("study fig16 --trials 0", "trials=0"),
         ("study fig16 --threads -1", "threads=-1"),
         ("study fig16 --seed -1", "seed=-1"),
-        ("study fig16 --csv no/x", "--csv 'no/x': there is no folder 'no'"),
+        ("study fig16 --csv no/x", f"--csv {str(Path('no/x'))!r}: there is no folder 'no'"),
         ("run raft bully", "must be one protocol, one trace file, or only .scenario files"),
         ("run a.scenario b.jsonl", "must be one protocol, one trace file, or only .scenario"),
         ("run raft --rewrite", "--rewrite: does not apply to a protocol"),

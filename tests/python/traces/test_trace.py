@@ -182,7 +182,14 @@ def test_an_empty_run_can_be_saved(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["a b.jsonl", "ÄÖ😀.jsonl", "-rf", "new\nline", "*?[x]", "x" * 255, ".hidden", "a'b\"c"]
+    "name",
+    [
+        *("a b.jsonl", "ÄÖ😀.jsonl", "-rf", "[x]", "x" * 255, ".hidden", "a'b"),
+        *(
+            pytest.param(name, marks=pytest.mark.needs("names"))
+            for name in ("new\nline", "*?[x]", "a'b\"c")
+        ),
+    ],
 )
 def test_unusual_file_names_are_handled(name: str, tmp_path: Path) -> None:
     lines = small_file(tmp_path / name)

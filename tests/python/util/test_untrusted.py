@@ -266,12 +266,12 @@ def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_pat
 
 
 def test_a_scenario_cannot_print_terminal_control_codes(tmp_path: Path) -> None:
-    path = tmp_path / "odd\x1b[8m.scenario"
+    path = tmp_path / ("odd\u202e.scenario" if system.WINDOWS else "odd\x1b[8m.scenario")
     path.write_bytes(b"# a \x1b[8m comment\r\ncluster raft nodes=3\r\n")
     result = CliRunner().invoke(app, ["run", str(path)])
     assert result.exit_code == 0
     assert result.stdout == "# a \\x1b[8m comment\ncluster raft nodes=3\n"
-    assert "\x1b" not in result.stderr
+    assert result.stderr.rstrip("\n").isprintable()
 
 
 def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) -> bytes:
