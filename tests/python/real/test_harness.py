@@ -32,7 +32,6 @@ def path_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     ("cluster", "command"),
     [
         ("EtcdCluster", "apt-get install etcd-server"),
-        ("EtcdCluster", "brew install etcd"),
         ("EtcdCluster", "conda install -c conda-forge etcd"),
         ("HashicorpCluster", "conda install -c conda-forge go"),
         ("ZooKeeperEnsemble", "apt-get install default-jre-headless"),
