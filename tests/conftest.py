@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from collections.abc import Iterator
 
@@ -21,6 +22,9 @@ FEATURES = {
     "linux": (system.LINUX, "Linux"),
     "libraries": (system.HAS_LIBRARIES, "to build or load a C++ library"),
 }
+
+# Windows and macOS always have a display, on which Matplotlib would make a window for each figure.
+os.environ["MPLBACKEND"] = "agg"
 
 # Reproducible, and without a database of its own in the checkout: a failure prints its example.
 settings.register_profile(

@@ -80,10 +80,10 @@ def test_invalid_settings_are_refused() -> None:
     assert "consul" in result.output
 
 
+@pytest.mark.needs("linux")
 @pytest.mark.parametrize(
     "endpoints", [[], "127.0.0.1:2379", ["127.0.0.1"], ["https://name:secret@host:2379"]]
 )
-@pytest.mark.needs("threads")
 def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
     with pytest.raises(ValueError, match="endpoints="):
         el.real.EtcdCluster(endpoints=endpoints)
