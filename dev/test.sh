@@ -183,6 +183,10 @@ group_golden() {
     for name in golden-{gcc-O0,gcc-O1,clang-O3}; do run_ctest "$name"; done
 }
 
+# The golden runs that Python makes. The C++ tests hold the others.
+golden_files=(tests/python/protocols/test_protocols.py tests/python/museum/test_museum.py)
+golden="test_runs_match_the_golden_files or test_each_exhibit_is_pinned"
+
 group_windows() {
     local version=3.13 folder=$root/build/windows-venv
     build_windows_wheel "$version"
@@ -191,12 +195,14 @@ group_windows() {
     in_wine "$folder/Scripts/python.exe" dev/cross/readme_example.py
     (cd "$folder" && in_wine Scripts/electionlab.exe demo)
 
+    build_cross_cpp_tests windows
+    ELECTIONLAB_FEW_SEEDS=1 in_wine build/windows/core_tests.exe
+
     add_windows_test_packages "$folder" "$version"
     local pytest=(in_wine "$folder/Scripts/python.exe" -m pytest -q -p no:cacheprovider
         --timeout 1200 --timeout-method thread)
-    local golden=test_runs_match_the_golden_files
-    "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
-    "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not $golden"
+    "${pytest[@]}" "${golden_files[@]}" -k "$golden"
+    "${pytest[@]}" -n "$cores" tests/python -m "not slow" -k "not ($golden)"
     # These are slow, but they need what differs most: pipes, wildcards, locks and new processes.
     "${pytest[@]}" -m slow tests/python/cli/test_shell.py tests/python/cli/test_cli.py \
         tests/python/sweeps/test_sweep_executors.py -k "shell or closed_pipe or processes_give"
@@ -212,13 +218,16 @@ group_pyodide() {
     mkdir build/pyodide-files
     (cd build/pyodide-files && pyodide_python "$root/tests/python/util/numpy_only.py")
 
+    # All C++ tests but the two with the tags core and threads, which start threads themselves.
+    with_emscripten build_cross_cpp_tests pyodide
+    with_emscripten node build/pyodide/core_tests.js "~[core],~[threads]"
+
     # Many tests also call the command line, which works under node once typer is installed.
     install_in_pyodide build/pyodide-packages "$wheel" \
         anywidget hypothesis jsonschema networkx pytest typer
     local pytest=(pyodide_python -m pytest -q -rfE -p tests.without_libraries -p no:cacheprovider)
-    local golden=test_runs_match_the_golden_files
-    "${pytest[@]}" tests/python/protocols/test_protocols.py -k "$golden"
-    "${pytest[@]}" tests/python -m "not slow" -k "not $golden"
+    "${pytest[@]}" "${golden_files[@]}" -k "$golden"
+    "${pytest[@]}" tests/python -m "not slow" -k "not ($golden)"
 
     setup_browser
     bash dev/site.sh -D museum_figures=double-vote
