@@ -2,7 +2,7 @@
 # Runs Python in Pyodide under node. Other scripts source this file after dev/cross.sh.
 
 # The folder from which `pyodide_python` imports packages. `install_in_pyodide` sets it.
-pyodide_packages=$root/build/pyodide-packages
+pyodide_packages=$root/build/pyodide-packages/site-packages
 
 # pip would evaluate markers such as sys_platform for this machine, but uv does so for Pyodide.
 setup_pyodide_tests() {
@@ -17,8 +17,10 @@ install_in_pyodide() {
     say "installing for Pyodide: ${2##*/} ${*:3}"
     rm -rf "$1"
     mkdir -p "$1"
-    pyodide_packages=$(cd "$1" && pwd -P)
-    "$venv/bin/python" -m uv pip install -q --target "$1" --link-mode copy --only-binary :all: \
+    # A sweep tells installed code from the user's own by the name of this folder.
+    pyodide_packages=$(cd "$1" && pwd -P)/site-packages
+    "$venv/bin/python" -m uv pip install -q --target "$pyodide_packages" \
+        --link-mode copy --only-binary :all: \
         --python-version "$pyodide_python" --python-platform "wasm32-${pyodide_platform%_wasm32}" \
         -c "$root/dev/requirements-test.txt" "${@:2}"
 }

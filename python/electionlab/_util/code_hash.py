@@ -8,7 +8,6 @@ import functools
 import hashlib
 import importlib
 import sys
-import sysconfig
 import types
 from collections.abc import Iterator
 from pathlib import Path
@@ -177,7 +176,8 @@ def _installed_version(module: str) -> str:
 def _installed_file(file: str) -> str:
     """Returns a hash of a file in an installed package, or "" if it lies elsewhere."""
     path = Path(file).resolve()
-    in_library = path.is_relative_to(Path(sysconfig.get_path("stdlib")).resolve())
+    # Pyodide keeps the standard library in a zip file, which sysconfig does not know of.
+    in_library = path.is_relative_to(Path(dis.__file__).resolve().parent)
     if not in_library and not {"site-packages", "dist-packages"} & set(path.parts):
         return ""
     return hashlib.sha256(path.read_bytes() if path.is_file() else b"").hexdigest()
