@@ -77,7 +77,10 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
     with open(system.open_descriptor(source, os.O_RDONLY), "rb") as file:
         found = os.fstat(file.fileno())
         require_regular_file(found, source)
-        data = file.read(limit + 1) if found.st_size <= limit else b""
+        # Asking for `limit` bytes at once would allocate them all, however small the file is.
+        data = file.read(found.st_size + 1) if found.st_size <= limit else b""
+        if len(data) > found.st_size:  # the file has grown
+            data += file.read(limit + 1 - len(data))
     if found.st_size > limit or len(data) > limit:
         raise UntrustedFileError(f"larger than {limit / 1e6:g} MB")
     return _unpacked(data, limit) if data[:2] == b"\x1f\x8b" else data
