@@ -28,7 +28,15 @@ conda_environment() {
 
 setup_linux_python() { conda_environment "linux-$1" linux-64 "python=$1"; }
 
-setup_windows_python() { conda_environment "windows-$1" win-64 "python=$1"; }
+setup_windows_python() {
+    local prefix=$tools/windows-$1
+    conda_environment "windows-$1" win-64 "python=$1"
+    # Before Python 3.13, an installer that runs on Linux puts pip where Linux would look for it.
+    if [ -d "$prefix/lib/python$1/site-packages" ]; then
+        cp -R "$prefix/lib/python$1/site-packages" "$prefix/Lib"
+        rm -r "${prefix:?}/lib"
+    fi
+}
 
 setup_mingw() {
     need_linux "building the Windows wheel"
@@ -48,6 +56,11 @@ setup_pyodide() {
         python dev/cross/pyodide_headers.py "$tools/emscripten/include/python$pyodide_python" \
             "$tools/node_modules/pyodide" "$tools/pyodide-headers"
     fi
+}
+
+need_python_for_jupyterlite() {
+    at_least 3.11 python --version ||
+        fail "JupyterLite needs Python 3.11 or newer, but .venv has $(python --version)"
 }
 
 # The folder is on the PATH only for one command, because it also holds a python and a clang.

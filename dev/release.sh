@@ -2,7 +2,7 @@
 # Builds the source archive and the wheels into dist/, a folder that a teacher can put on a course
 # page. Each file is installed into an empty environment, and runs the README's example there.
 #
-#   dev/release.sh                       everything: about half an hour on two cores
+#   dev/release.sh                       everything
 #   dev/release.sh windows pyodide       only some of: source linux windows pyodide
 #   PYTHONS="3.12 3.13" dev/release.sh   wheels only for these Python versions
 #

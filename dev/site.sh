@@ -25,8 +25,7 @@ download_release() {
 }
 
 setup_build
-at_least 3.11 python --version ||
-    fail "JupyterLite needs Python 3.11 or newer, but .venv has $(python --version)"
+need_python_for_jupyterlite
 
 if [ "${1:-}" = --published ]; then
     wheel=${2:-}

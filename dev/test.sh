@@ -210,6 +210,7 @@ group_windows() {
 }
 
 group_pyodide() {
+    need_python_for_jupyterlite
     build_pyodide_wheel
     # First with only what a student has: the wheel, its dependencies and the widget library.
     install_in_pyodide build/pyodide-packages "$wheel" anywidget

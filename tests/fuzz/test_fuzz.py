@@ -30,6 +30,7 @@ def test_the_script_offers_every_reader() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.needs("linux")
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="atheris has no wheels for others")
 def test_a_short_fuzzing_run_finds_nothing() -> None:
     command = [sys.executable, "tests/fuzz/run.py", "--seconds", "5", "together"]
