@@ -42,10 +42,6 @@ setup_mingw() {
     need_linux "building the Windows wheel"
     command -v x86_64-w64-mingw32-g++-posix >/dev/null || apt_install g++-mingw-w64-x86-64-posix
     command -v ld.lld >/dev/null || apt_install lld
-    # A cross compiler looks for its linker only under this name.
-    mkdir -p "$tools/bin"
-    ln -sf "$(command -v ld.lld)" "$tools/bin/x86_64-w64-mingw32-ld.lld"
-    PATH=$PATH:$tools/bin
 }
 
 setup_pyodide() {
