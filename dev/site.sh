@@ -41,9 +41,12 @@ fi
 
 setup_package
 setup_docs
-once lite pip_install anywidget jupyter-server jupyterlite-core jupyterlite-pyodide-kernel
+# JupyterLite gets an environment of its own, because its kernel causes errors in a real JupyterLab.
+lite=$tools/jupyterlite
+[ -d "$lite" ] || python -m venv "$lite"
+venv=$lite once lite pip_install anywidget jupyter-server jupyterlite-core jupyterlite-pyodide-kernel
 say "building the documentation"
 python dev/generate/site.py -D jupyterlite=1 "$@" >/dev/null
 say "building JupyterLite"
-python dev/generate/jupyterlite.py "$wheel" "${pyodide[@]}"
+"$lite/bin/python" dev/generate/jupyterlite.py "$wheel" "${pyodide[@]}"
 say "JupyterLite needs a web server: python3 -m http.server -b 127.0.0.1 -d build/site"
