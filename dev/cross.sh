@@ -86,7 +86,8 @@ build_wheel() {
 build_linux_wheel() {
     setup_linux_python "$1"
     build_wheel linux "$1" linux_x86_64 ".cpython-${1/./}-x86_64-linux-gnu.so" \
-        "$tools/linux-$1/include/python$1" -DCMAKE_SYSTEM_NAME=Linux "-DCMAKE_CXX_COMPILER=$CXX"
+        "$tools/linux-$1/include/python$1" -DCMAKE_SYSTEM_NAME=Linux "-DCMAKE_CXX_COMPILER=$CXX" \
+        "-DPython_ROOT_DIR=$tools/linux-$1" -DPython_FIND_VIRTUALENV=STANDARD
 }
 
 build_windows_wheel() {
