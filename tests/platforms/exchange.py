@@ -32,7 +32,7 @@ def digest(result: el.Sweep) -> str:
 
 def results() -> dict[str, object]:
     """Results that the golden runs do not cover, because they come from Python or the checker."""
-    report = el.check(el.Raft(nodes=3), bounds=el.checker.Bounds(epoch=1), threads=1)
+    report = el.check(el.Raft(nodes=3), bounds=el.checker.Bounds(depth=9), threads=1)
     return {"sweep": digest(sweep(2000)), "states": report.states}
 
 
