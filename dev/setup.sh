@@ -321,12 +321,15 @@ setup_axe() {
     npm install --silent --no-save --ignore-scripts --prefix "$root/build/axe" "axe-core@$version"
 }
 
+has_etcd() { at_least 3.4 etcd --version && at_least 3.4 etcdctl version; }
+
 setup_etcd() {
     command -v etcd >/dev/null || unpack_debian etcd-server || true
-    at_least 3.4 etcd --version || from_conda_forge etcd || true  # Ubuntu 22.04 has only 3.3
-    at_least 3.4 etcd --version ||
-        fail "etcd 3.4 or newer is needed on the PATH: apt-get install etcd-server (Debian)," \
-            "or conda install -c conda-forge etcd"
+    command -v etcdctl >/dev/null || unpack_debian etcd-client || true
+    has_etcd || from_conda_forge etcd || true  # Ubuntu 22.04 has only 3.3
+    has_etcd ||
+        fail "etcd and etcdctl 3.4 or newer are needed on the PATH: apt-get install etcd-server" \
+            "etcd-client (Debian), or conda install -c conda-forge etcd"
 }
 
 # Debian's Go is too old.
