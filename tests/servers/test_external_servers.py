@@ -2,36 +2,17 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
 import pytest
 
 import electionlab as el
-from electionlab.real.harness import discovery
 from electionlab.real.harness.etcd_client import Gateway, GatewayError
 from electionlab.real.harness.processes import Processes
 from electionlab.real.recipes import flawed
+from tests.servers.external import PASSWORD, make_certificate, start_etcd, start_zookeeper
 from tests.support import rows
 from tests.waiting import DEADLINE_S, wait_until
-
-PASSWORD = "correct-horse"
-
-
-def make_certificate(folder: Path) -> tuple[str, str]:
-    """Creates a self-signed certificate for 127.0.0.1, and its key.
-
-    It has no common name, because etcd's gateway refuses one if authentication is enabled.
-    """
-    certificate, key = str(folder / "own.pem"), str(folder / "own.key")
-    subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-         "-nodes", "-days", "2", "-subj", "/O=electionlab test", "-keyout", key,
-         "-out", certificate, "-addext", "subjectAltName=IP:127.0.0.1",
-         "-addext", "extendedKeyUsage=serverAuth,clientAuth"],
-        check=True, capture_output=True,
-    )  # fmt: skip
-    return certificate, key
 
 
 def start_error(endpoint: str) -> str:
@@ -48,22 +29,9 @@ def start_error(endpoint: str) -> str:
 def test_etcd_is_reached_with_tls_and_a_password(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    certificate, key = make_certificate(tmp_path)
+    certificate, key = both = make_certificate(tmp_path)
     with Processes() as processes:
-        client, peer = processes.reserve_ports(2)
-        url = f"https://127.0.0.1:{client}"
-        processes.start(
-            "secure",
-            [discovery.etcd().program, "--name", "secure",
-             "--data-dir", str(processes.folder / "data"),
-             "--listen-client-urls", url, "--advertise-client-urls", url,
-             "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-             "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-             "--initial-cluster", f"secure=http://127.0.0.1:{peer}",
-             "--cert-file", certificate, "--key-file", key, "--client-cert-auth",
-             "--trusted-ca-file", certificate, "--heartbeat-interval", "20",
-             "--election-timeout", "200", "--bcrypt-cost", "4"],
-        )  # fmt: skip
+        url = start_etcd(processes, both)
         wait_until(lambda: "certificate" in start_error(url), "the certificate is rejected")
         monkeypatch.setenv("ETCDCTL_CACERT", certificate)
         monkeypatch.setenv("ETCDCTL_CERT", certificate)
@@ -91,52 +59,22 @@ def test_etcd_is_reached_with_tls_and_a_password(
             trace.save(path)
             text = path.read_text()
             assert "etcd 3." in text
-            for secret in (PASSWORD, "own.key", "own.pem", f":{client}"):
+            for secret in (PASSWORD, "own.key", "own.pem", url.removeprefix("https://127.0.0.1")):
                 assert secret not in text
         assert rows(cluster.trace, role="leader")
-
-
-SETTINGS = """\
-tickTime=2000
-dataDir={folder}
-secureClientPort={port}
-secureClientPortAddress=127.0.0.1
-serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
-ssl.keyStore.location={both}
-ssl.keyStore.type=PEM
-ssl.trustStore.location={certificate}
-ssl.trustStore.type=PEM
-admin.enableServer=false
-4lw.commands.whitelist=srvr
-forceSync=no
-"""
 
 
 def test_zookeeper_is_reached_with_tls_and_a_password(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    certificate, key = make_certificate(tmp_path)
-    server = discovery.zookeeper()
+    certificate, key = both = make_certificate(tmp_path)
     with Processes() as processes:
-        (port,) = processes.reserve_ports(1)
-        both = processes.folder / "both.pem"
-        both.write_text(Path(key).read_text() + Path(certificate).read_text())
-        settings = processes.folder / "zoo.cfg"
-        settings.write_text(
-            SETTINGS.format(
-                folder=processes.folder / "data", port=port, both=both, certificate=certificate
-            )
-        )
-        processes.start(
-            "secure",
-            [server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
-             server.classpath, "org.apache.zookeeper.server.ZooKeeperServerMain", str(settings)],
-        )  # fmt: skip
+        _, url = start_zookeeper(processes, both)
         monkeypatch.setenv("ZK_CACERT", certificate)
         monkeypatch.setenv("ZK_CERT", certificate)
         monkeypatch.setenv("ZK_KEY", key)
         monkeypatch.setenv("ZK_AUTH", f"digest:lab:{PASSWORD}")
-        ensemble = el.real.ZooKeeperEnsemble(endpoints=[f"tls://127.0.0.1:{port}"])
+        ensemble = el.real.ZooKeeperEnsemble(endpoints=[url])
         wait_until(lambda: ensemble.is_ready(1), "the server has started")
         with ensemble:
             assert ensemble.wait_leader().node == 1
@@ -148,7 +86,7 @@ def test_zookeeper_is_reached_with_tls_and_a_password(
             trace.save(path)
             text = path.read_text()
             assert "ZooKeeper 3." in text
-            for secret in (PASSWORD, "own.key", "own.pem", f":{port}"):
+            for secret in (PASSWORD, "own.key", "own.pem", url.removeprefix("tls://127.0.0.1")):
                 assert secret not in text
 
 
