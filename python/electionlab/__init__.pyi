@@ -4,6 +4,7 @@
 from . import actions as actions
 from . import checker as checker
 from . import classroom as classroom
+from . import client as client
 from . import delays as delays
 from . import exercises as exercises
 from . import experiments as experiments

@@ -1,0 +1,41 @@
+"""Elects one leader among the copies of a service, through etcd or ZooKeeper.
+
+::
+
+    from electionlab.client import EtcdElection
+
+    with EtcdElection("127.0.0.1:2379", "/jobs/backup", name="host-a", ttl_s=10) as election:
+        while True:
+            with election.lead() as leadership:
+                while not leadership.lost.wait(1):
+                    do_one_step(fencing_token=leadership.token)
+
+`ZooKeeperElection` has the same methods, which `Election` describes. The guide "A leader for my
+service" states what the client promises. This package imports nothing else of electionlab, and logs
+to the logger "electionlab.client".
+"""
+
+from electionlab.client._election import Election, Leadership
+from electionlab.client._errors import (
+    ClosedError,
+    ElectionError,
+    NotLeaderError,
+    RefusedError,
+    UnavailableError,
+)
+from electionlab.client._etcd import EtcdElection
+from electionlab.client._service import Leader
+from electionlab.client._zookeeper import ZooKeeperElection
+
+__all__ = [
+    "ClosedError",
+    "Election",
+    "ElectionError",
+    "EtcdElection",
+    "Leader",
+    "Leadership",
+    "NotLeaderError",
+    "RefusedError",
+    "UnavailableError",
+    "ZooKeeperElection",
+]

@@ -1,0 +1,405 @@
+"""The election's queue in ZooKeeper, through kazoo.
+
+ZooKeeper's recipe orders the contenders by the numbers of sequential znodes. This client orders
+them by czxid, the transaction that created the znode. That is the same order, but it does not
+overflow after 2**31 campaigns, and it is the fencing token. The client can then also choose the
+znode's name, so it is safe to repeat a create whose reply was lost.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+import posixpath
+import re
+import secrets
+import socket
+import ssl
+import struct
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from kazoo import exceptions
+from kazoo.client import KazooClient
+from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
+from kazoo.protocol.states import KazooState, KeeperState
+from kazoo.security import CREATOR_ALL_ACL
+
+from electionlab.client._errors import (
+    ClosedError,
+    HandshakeError,
+    KeyGoneError,
+    RefusedError,
+    UnavailableError,
+)
+from electionlab.client._service import Entry, Leader, Service
+from electionlab.client._settings import Endpoint, Settings, abort, open_socket, unavailable
+
+_ENTRY_NAME = re.compile("[0-9a-f]{32}")
+#: The start of a server's first message: its length, the protocol's version, and the session
+#: timeout in ms.
+_CONNECT_REPLY = struct.Struct("!iii")
+_REFUSALS = (
+    exceptions.NoAuthError,
+    exceptions.InvalidACLError,
+    exceptions.BadArgumentsError,
+    exceptions.NoChildrenForEphemeralsError,
+)
+
+# kazoo logs passwords at the levels below INFO, so it gets a logger that no configuration reaches.
+# `_Session` reports the failures instead.
+_SILENT = logging.Logger("electionlab.client.kazoo", logging.CRITICAL + 1)
+
+
+class _Link:
+    """A socket for kazoo. It notes the granted session timeout, which kazoo does not report."""
+
+    def __init__(self, session: _Session, endpoint: Endpoint, ip: str) -> None:
+        self.endpoint = endpoint
+        self.opened_s = time.monotonic()
+        self.granted_s = 0.0
+        self._session = session
+        self._head = b""
+        self.socket = open_socket(endpoint, session.settings.tls, session.handshake_timeout_s, ip)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.socket, name)
+
+    def recv(self, size: int) -> bytes:
+        try:
+            data = self.socket.recv(size)
+            if not data:
+                hint = "" if self._head else " before a session began; check the port and TLS"
+                raise ConnectionError(f"the connection was closed{hint}")
+            if len(self._head) < _CONNECT_REPLY.size:
+                self._head += data
+                if self._head[0] != 0:
+                    raise ConnectionError("the reply is not from ZooKeeper; check the port and TLS")
+                if len(self._head) >= _CONNECT_REPLY.size:
+                    self.granted_s = _CONNECT_REPLY.unpack_from(self._head)[2] / 1000
+        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            raise
+        except OSError as error:
+            self._session.report(unavailable(self.endpoint, error))
+            raise
+        return data
+
+
+class _Handler(SequentialThreadingHandler):  # type: ignore[misc]
+    """Makes kazoo use our sockets, so that TLS is the same as for etcd and errors are kept."""
+
+    def __init__(self, session: _Session) -> None:
+        super().__init__()
+        self._session = session
+
+    def create_connection(self, address: tuple[str, int], hostname: str, **_: Any) -> _Link:
+        session, endpoint = self._session, Endpoint(hostname, address[1])
+        try:
+            session.link = _Link(session, endpoint, address[0])
+        except OSError as error:
+            session.report(unavailable(endpoint, error))
+            raise
+        return session.link
+
+
+class _Session:
+    """A kazoo client whose requests time out, and which then moves to the next server."""
+
+    def __init__(self, settings: Settings, ttl_s: float, on_change: Callable[[], None]) -> None:
+        self.settings = settings
+        self.handshake_timeout_s = max(1.0, settings.timeout_s)
+        self.link: _Link | None = None
+        self._ttl_s = ttl_s
+        self._on_change = on_change
+        self._client: Any = None
+        self._has_failed = self._closed = False
+        self._problem: UnavailableError | None = None
+        self._news = threading.Condition()
+        self._lock = threading.RLock()
+
+    def working_first(self) -> Settings:
+        """Returns the settings for another session, which tries this one's server first."""
+        endpoints, link = self.settings.endpoints, self.link
+        at = endpoints.index(link.endpoint) if link and link.endpoint in endpoints else 0
+        return dataclasses.replace(self.settings, endpoints=endpoints[at:] + endpoints[:at])
+
+    def watch(self, event: object) -> None:
+        """The function to give kazoo for each watch."""
+        self._on_change()
+
+    def report(self, problem: UnavailableError | None) -> None:
+        """Wakes the requests that wait for a connection, and tells them why there is none."""
+        with self._news:
+            self._problem = problem
+            self._news.notify_all()
+
+    def _on_state(self, state: str) -> None:
+        # kazoo gives up for good after a failed login or an unexpected error.
+        if self._client.client_state in (KeeperState.AUTH_FAILED, KeeperState.CLOSED):
+            self._has_failed = True
+        self.report(None if state == KazooState.CONNECTED else self._problem)
+        self._on_change()
+
+    def _started(self) -> Any:
+        settings = self.settings
+        with self._lock:
+            if self._closed:
+                raise ClosedError("the connection to ZooKeeper is closed")
+            if self._has_failed:
+                self._stop()
+            if self._client is None:
+                digest = [("digest", f"{settings.user}:{settings.password}")]
+                self._client = KazooClient(
+                    ",".join(map(str, settings.endpoints)),
+                    timeout=self._ttl_s,
+                    handler=_Handler(self),
+                    logger=_SILENT,
+                    randomize_hosts=False,
+                    connection_retry={
+                        "max_tries": -1,
+                        "delay": 0.02,
+                        "max_delay": min(1.0, settings.timeout_s / 2),
+                    },
+                    auth_data=digest if settings.user else None,
+                    sasl_options=dict(settings.sasl_options) if settings.sasl_options else None,
+                    default_acl=CREATOR_ALL_ACL if settings.user or settings.sasl_options else None,
+                )
+                self._client.add_listener(self._on_state)
+                self._client.start_async()
+            return self._client
+
+    def connected(self) -> tuple[Any, _Link]:
+        """Returns kazoo's client and its connection, or raises if the next attempt at one fails."""
+        client = self._started()
+        with self._news:
+            if not client.connected:
+                self._news.wait(self.handshake_timeout_s)
+            link, problem = self.link, self._problem
+        if client.connected and link is not None:
+            return client, link
+        if link is not None and not link.granted_s and link.fileno() >= 0:
+            problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
+            if time.monotonic() - link.opened_s >= self.handshake_timeout_s * 0.9:
+                abort(link.socket)
+        raise problem or self._unresolved()
+
+    def _unresolved(self) -> UnavailableError:
+        # kazoo skips a name that it cannot resolve, so ask again to learn the reason.
+        for endpoint in self.settings.endpoints:
+            try:
+                socket.getaddrinfo(*endpoint)
+            except OSError as error:
+                return unavailable(endpoint, error)
+        return UnavailableError("not connected to ZooKeeper yet")
+
+    def call(self, what: str, send: Callable[[Any], list[Any]]) -> list[Any]:
+        """Returns the replies to the requests that ``send`` makes with kazoo's client.
+
+        A reply is None if a znode is missing, or if one that was to be created already exists.
+        ``what`` names the znode in error messages.
+        """
+        client, link = self.connected()
+        timeout_s = min(self.settings.timeout_s, max(0.25, link.granted_s / 4))
+        replies = []
+        try:
+            for request in send(client):
+                try:
+                    replies.append(request.get(timeout=timeout_s))
+                except (exceptions.NoNodeError, exceptions.NodeExistsError):
+                    replies.append(None)
+        except KazooTimeoutError:
+            # kazoo would wait for two thirds of the session timeout, which is too late to renew.
+            abort(link.socket)
+            raise UnavailableError(f"{link.endpoint}: timed out") from None
+        except exceptions.KazooException as error:
+            raise self.translate(what, error) from None
+        return replies
+
+    def translate(self, what: str, error: Exception) -> Exception:
+        """Returns our error for one of kazoo's."""
+        where = self.link.endpoint if self.link else "ZooKeeper"
+        name = type(error).__name__
+        if isinstance(error, _REFUSALS):
+            hint = "; check the user and the password" if "Auth" in name or "ACL" in name else ""
+            return RefusedError(f"{where} refused access to {what} ({name}){hint}")
+        if isinstance(error, exceptions.AuthFailedError | exceptions.SessionClosedRequireSaslError):
+            return HandshakeError(f"{where}: the login failed ({name})")
+        return UnavailableError(f"{where}: {name}")
+
+    def _stop(self) -> None:
+        client, link = self._client, self.link
+        if client is None:
+            return
+        client.remove_listener(self._on_state)
+        # kazoo waits for the server to confirm the end of the session, even if the server is dead.
+        timer = threading.Timer(
+            self.settings.timeout_s if client.connected else 0, abort, [link and link.socket]
+        )
+        timer.start()
+        try:
+            client.stop()
+            client.close()
+        finally:
+            timer.cancel()
+            timer.join()
+        self._client, self._has_failed = None, False
+
+    def close(self) -> None:
+        """Ends the session, and kazoo's threads."""
+        with self._lock:
+            self._closed = True
+            self._stop()
+
+
+class ZooKeeperService(Service):
+    """The session that reads the election and makes guarded writes. Each entry has its own."""
+
+    def __init__(
+        self, settings: Settings, path: str, ttl_s: float, on_change: Callable[[], None]
+    ) -> None:
+        self.session = _Session(settings, ttl_s, on_change)
+        self.path = path
+        self.ttl_s = ttl_s
+
+    def entry(self, name: str, changed: threading.Event) -> Entry:
+        return _ZooKeeperEntry(self, name, changed)
+
+    def queue(self, session: _Session, *, watch: bool = False) -> dict[str, Leader]:
+        """Reads the contenders by the paths of their znodes, the oldest first."""
+        path, watcher = self.path, session.watch if watch else None
+        while True:
+            # A server answers reads from its own copy, so `sync` first brings that up to date.
+            *_, names = session.call(
+                path,
+                lambda zk: [
+                    zk.sync_async(path),
+                    zk.exists_async(path, watcher),
+                    zk.get_children_async(path, watcher),
+                ],
+            )
+            # The other children are data, or elections with longer paths.
+            paths = [f"{path}/{name}" for name in names or [] if _ENTRY_NAME.fullmatch(name)]
+            znodes = session.call(path, lambda zk: [zk.get_async(p) for p in paths])  # noqa: B023
+            if None not in znodes:
+                break
+        queue = {
+            child: Leader((data or b"").decode(errors="replace"), stat.czxid)
+            for child, (data, stat) in zip(paths, znodes, strict=True)
+            if stat.ephemeralOwner
+        }
+        return dict(sorted(queue.items(), key=lambda item: item[1].token))
+
+    def leader(self, *, watch: bool = False) -> Leader | None:
+        return next(iter(self.queue(self.session, watch=watch).values()), None)
+
+    def get(self, key: str) -> bytes | None:
+        _, znode = self.session.call(key, lambda zk: [zk.sync_async(key), zk.get_async(key)])
+        return None if znode is None else znode[0] or b""
+
+    def close(self) -> None:
+        self.session.close()
+
+
+class _ZooKeeperEntry(Entry):
+    def __init__(self, service: ZooKeeperService, name: str, changed: threading.Event) -> None:
+        self.ahead = []
+        self._service = service
+        self._name = name
+        self._changed = changed
+        self._session = _Session(service.session.working_first(), service.ttl_s, changed.set)
+        self._znode = f"{service.path}/{secrets.token_hex(16)}"
+        self._may_exist = False
+
+    def _renewed(self, link: _Link, sent_s: float) -> None:
+        # A server tells ZooKeeper's leader about its clients' requests only every half tick, so the
+        # leader may never learn of the latest one. It does know of the one before, because that is
+        # a quarter of the session timeout older, and a session lasts at least two ticks. It also
+        # knows of each new connection.
+        self.valid_from_s = max(self.sent_s, link.opened_s)
+        self.sent_s = sent_s
+        self.ttl_s = link.granted_s
+        self.renew_at_s = time.monotonic() + self.ttl_s / 4
+
+    def join(self) -> None:
+        session, znode, name = self._session, self._znode, self._name.encode()
+        _, link = session.connected()
+        self._may_exist, sent_s = True, time.monotonic()
+        session.call(
+            znode, lambda zk: [zk.create_async(znode, name, ephemeral=True, makepath=True)]
+        )
+        queue = self._service.queue(session)
+        if znode not in queue:
+            raise KeyGoneError
+        self._renewed(link, sent_s)
+        self.ahead, self.token = list(queue)[: list(queue).index(znode)], queue[znode].token
+        self._changed.set()
+
+    def refresh(self) -> None:
+        session = self._session
+        while True:
+            # Unlike `exists`, `get` leaves no watch behind if the znode is missing.
+            *before, own = session.call(
+                self._znode,
+                lambda zk: [
+                    zk.get_async(p, session.watch) for p in [*self.ahead[-1:], self._znode]
+                ],
+            )
+            if own is None:
+                raise KeyGoneError
+            if before == [None]:
+                self.ahead = self.ahead[:-1]
+            if before != [None] or not self.ahead:
+                return
+
+    def _commit(self, session: _Session, what: str, write: Callable[[Any], None]) -> bool:
+        """Commits a transaction that requires our znode. Returns False if the rest conflicts."""
+
+        def send(zk: Any) -> list[Any]:
+            transaction = zk.transaction()
+            transaction.check(self._znode, -1)
+            write(transaction)
+            return [transaction.commit_async()]
+
+        [results] = session.call(what, send)
+        if isinstance(results[0], exceptions.NoNodeError):
+            raise KeyGoneError
+        conflicts = (exceptions.BadVersionError, exceptions.NodeExistsError, exceptions.NoNodeError)
+        for result in results:
+            if isinstance(result, conflicts):
+                return False
+            if isinstance(result, Exception) and not isinstance(result, exceptions.RolledBackError):
+                raise session.translate(what, result)
+        return True
+
+    def renew(self) -> None:
+        # kazoo's pings prove nothing, because a server that is cut off from the others answers them
+        # until syncLimit has passed. A transaction needs a majority.
+        _, link = self._session.connected()
+        sent_s = time.monotonic()
+        self._commit(self._session, self._znode, lambda transaction: None)
+        self._renewed(link, sent_s)
+
+    def put(self, key: str, value: bytes) -> bool:
+        session, paths = self._service.session, [key]
+        while (parent := posixpath.dirname(paths[0])) != "/":
+            paths.insert(0, parent)
+        stats = session.call(key, lambda zk: [zk.exists_async(path) for path in paths])
+
+        def write(transaction: Any) -> None:
+            for path, stat in zip(paths, stats, strict=True):
+                if stat is None:
+                    transaction.create(path, value if path == key else b"")
+                elif path == key:
+                    transaction.set_data(key, value, stat.version)
+
+        return self._commit(session, key, write)
+
+    def leave(self) -> None:
+        # Closing the session would delete the znode too, but kazoo does not retry that.
+        if self._may_exist:
+            self._session.call(self._znode, lambda zk: [zk.delete_async(self._znode)])
+
+    def close(self) -> None:
+        self._session.close()

@@ -1,0 +1,158 @@
+"""Checks the settings of a connection, and opens sockets with them."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import math
+import numbers
+import os
+import re
+import socket
+import ssl
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+from electionlab.client._errors import HandshakeError, UnavailableError
+
+File = str | os.PathLike[str]
+_ENDPOINT = re.compile(r"(?:(\w+)://)?(?:\[([0-9A-Fa-f:.]+)\]|([\w.-]+)):([0-9]{1,5})/?")
+
+
+class Endpoint(NamedTuple):
+    """The address of one server."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclasses.dataclass(frozen=True)
+class Settings:
+    """Where the servers are, how to log in, and how long to wait for one reply."""
+
+    endpoints: tuple[Endpoint, ...]
+    timeout_s: float
+    tls: ssl.SSLContext | None = None
+    user: str | None = None
+    password: str | None = dataclasses.field(default=None, repr=False)
+    sasl_options: Mapping[str, Any] | None = dataclasses.field(default=None, repr=False)
+
+
+def make_settings(
+    endpoints: str | Iterable[str],
+    schemes: tuple[str, str],
+    *,
+    timeout_s: float,
+    user: str | None = None,
+    password: str | None = None,
+    ca_file: File | None = None,
+    cert_file: File | None = None,
+    key_file: File | None = None,
+    ssl_context: ssl.SSLContext | None = None,
+) -> Settings:
+    """Checks the arguments of `Election`. ``schemes`` are those without and with TLS."""
+    plain, secure = schemes
+    addresses, given = _parse_endpoints(endpoints, schemes)
+    files = {"ca_file": ca_file, "cert_file": cert_file, "key_file": key_file}
+    named = [name for name, value in files.items() if value is not None]
+    if ssl_context is not None and (named or not isinstance(ssl_context, ssl.SSLContext)):
+        raise ValueError(
+            f"ssl_context={ssl_context!r}: must be an ssl.SSLContext, and takes the place of "
+            "ca_file, cert_file and key_file"
+        )
+    if ssl_context is None and (named or secure in given):
+        ssl_context = _load_certificates(ca_file, cert_file, key_file)
+    if ssl_context is not None and plain in given:
+        raise ValueError(
+            f"endpoints={endpoints!r}: {plain}:// means no TLS, but another endpoint or argument "
+            f"asks for TLS; write {secure}:// for all"
+        )
+    if (user, password) != (None, None) and not (
+        user and isinstance(user, str) and isinstance(password, str)
+    ):
+        raise ValueError("user and password: give both as strings, or neither")
+    return Settings(addresses, timeout_s, ssl_context, user, password)
+
+
+def _parse_endpoints(
+    endpoints: str | Iterable[str], schemes: tuple[str, str]
+) -> tuple[tuple[Endpoint, ...], set[str]]:
+    texts = list(endpoints) if isinstance(endpoints, Iterable) else []
+    if isinstance(endpoints, str):
+        texts = endpoints.split(",")
+    if "@" in repr(texts):
+        # The message must not repeat the password.
+        raise ValueError("endpoints=...: must hold no credentials; pass user= and password=")
+    addresses, given = [], set()
+    for text in texts or [""]:
+        match = _ENDPOINT.fullmatch(str(text).strip())
+        if not match or match[1] not in (None, *schemes) or not 0 < int(match[4]) < 65536:
+            raise ValueError(
+                f"endpoints={endpoints!r}: must be one or more of 'host:port' or "
+                f"'{schemes[1]}://host:port', in a list or separated by commas"
+            )
+        addresses.append(Endpoint(match[2] or match[3], int(match[4])))
+        given.add(match[1])
+    return tuple(addresses), given
+
+
+def _load_certificates(
+    ca_file: File | None, cert_file: File | None, key_file: File | None
+) -> ssl.SSLContext:
+    try:
+        context = ssl.create_default_context(cafile=ca_file)
+    except (OSError, TypeError) as error:
+        raise ValueError(
+            f"ca_file={ca_file!r}: must be a PEM file of certificates ({error})"
+        ) from None
+    if cert_file is not None or key_file is not None:
+        try:
+            # Without a password, OpenSSL would ask for one on the terminal.
+            context.load_cert_chain(cert_file or "", key_file, password=lambda: "")
+        except (OSError, TypeError) as error:
+            raise ValueError(
+                f"cert_file={cert_file!r}, key_file={key_file!r}: must be the PEM files of a "
+                f"certificate and of its unencrypted key ({error})"
+            ) from None
+    return context
+
+
+def seconds(name: str, value: Any, *, zero: bool = False) -> float:
+    """Returns a positive, finite duration, or raises ValueError. ``zero`` also allows 0."""
+    is_number = isinstance(value, numbers.Real) and not isinstance(value, bool)
+    if is_number and (0 < value < math.inf or (zero and value == 0)):
+        return float(value)
+    bound = "of at least 0" if zero else "above 0"
+    raise ValueError(f"{name}={value!r}: must be a number of seconds {bound}")
+
+
+def open_socket(
+    endpoint: Endpoint, tls: ssl.SSLContext | None, timeout_s: float, ip: str | None = None
+) -> socket.socket:
+    """Connects to a server, at ``ip`` if its name is already resolved. Raises OSError."""
+    link = socket.create_connection((ip or endpoint.host, endpoint.port), timeout_s)
+    try:
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return link if tls is None else tls.wrap_socket(link, server_hostname=endpoint.host)
+    except BaseException:
+        link.close()
+        raise
+
+
+def abort(link: socket.socket | None) -> None:
+    """Ends a connection, which wakes the thread that reads it. That thread closes the socket."""
+    if link is not None:
+        with contextlib.suppress(OSError):
+            # SSLSocket.shutdown would remove the TLS layer under the reading thread.
+            socket.socket.shutdown(link, socket.SHUT_RDWR)
+
+
+def unavailable(endpoint: object, error: Exception) -> UnavailableError:
+    """Describes why the connection to a server failed."""
+    text = f"{endpoint}: {str(error) or type(error).__name__}"
+    if isinstance(error, ssl.SSLError) and error.errno == ssl.SSL_ERROR_SSL:
+        return HandshakeError(f"{text}; check the certificates, and that this port uses TLS")
+    return UnavailableError(text)
