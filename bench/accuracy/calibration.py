@@ -110,7 +110,9 @@ def partition() -> None:
 def zookeeper() -> None:
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         trace = run_contest(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
-    save(trace, "calibration_zookeeper", "ZooKeeper's recipe: kill -9, then a resignation")
+    save(
+        trace, "calibration_zookeeper", "three contenders on ZooKeeper: kill -9, then a resignation"
+    )
 
 
 def servers() -> None:

@@ -21,7 +21,9 @@ import numpy as np
 from scipy import stats
 
 import electionlab as el
-from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
+from electionlab.client import ElectionError
+from electionlab.client._gateway import encode
+from electionlab.real.harness import etcd_client
 from electionlab.sweeps.failover import LOOPBACK
 
 MEASURED = Path(__file__).parent / "data/load/etcd.json"
@@ -45,10 +47,10 @@ def real_load(endpoint: str, clients: int) -> Iterator[list[float]]:
     stop = threading.Event()
 
     def write() -> None:
-        gateway = Gateway([endpoint], timeout_s=2)
-        with contextlib.suppress(GatewayError):
+        gateway = etcd_client.gateway([endpoint], timeout_s=2)
+        with contextlib.closing(gateway), contextlib.suppress(ElectionError):
             while not stop.is_set():
-                gateway.call("kv/put", {"key": to_json("key"), "value": to_json("value")})
+                gateway.call("kv/put", {"key": encode("key"), "value": encode("value")})
                 answered.append(time.monotonic())
 
     threads = [threading.Thread(target=write) for _ in range(clients)]

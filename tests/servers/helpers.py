@@ -14,8 +14,10 @@ import jsonschema
 import pytest
 
 import electionlab as el
+from electionlab.client._gateway import Json, encode
+from electionlab.real.harness import etcd_client
 from tests.support import ROOT, rows
-from tests.waiting import wait_until
+from tests.waiting import DEADLINE_S, wait_until
 
 SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))
 
@@ -23,6 +25,19 @@ SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encodi
 def single_etcd() -> el.real.EtcdCluster:
     """An etcd of one member, which starts quickly and grants leases as short as one second."""
     return el.real.EtcdCluster(1, heartbeat_ms=20, election_ms=200)
+
+
+def call_etcd(endpoint: str, path: str, body: Json, timeout_s: float = DEADLINE_S) -> Json:
+    """Sends one request, with the credentials in the environment."""
+    with contextlib.closing(etcd_client.gateway([endpoint], timeout_s)) as gateway:
+        return gateway.call(path, body)
+
+
+def keys_below(endpoint: str, path: str) -> list[Json]:
+    """The keys of an election in etcd, the oldest first."""
+    body = {"key": encode(f"{path}/"), "range_end": encode(f"{path}0")}
+    keys = call_etcd(endpoint, "kv/range", body).get("kvs", [])
+    return sorted(keys, key=lambda key: int(key["create_revision"]))
 
 
 def successor(cluster: el.real.RealCluster, old: el.types.RealLeader) -> el.types.RealLeader:

@@ -15,12 +15,12 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real.harness.etcd_client import Gateway
-from electionlab.real.recipes.flawed import keys_left
 from tests.servers.helpers import (
     assert_matches_schema,
     assert_one_leader_per_epoch,
+    call_etcd,
     is_running,
+    keys_below,
     pids_of,
     process_tree,
     single_etcd,
@@ -83,13 +83,13 @@ def test_a_killed_paused_or_isolated_leader_is_replaced(pre_vote: bool, tmp_path
 def test_a_leader_with_a_stalled_disk_is_replaced(tmp_path: Path) -> None:
     def can_write() -> bool:
         try:
-            return bool(gateway.call("kv/put", {"key": "YQ==", "value": "Yg=="}))
+            return bool(call_etcd(endpoint, "kv/put", {"key": "YQ==", "value": "Yg=="}, 2))
         except ConnectionError:
             return False
 
     with el.real.EtcdCluster(write_delay_ms=0, partitions=False) as cluster:
         old = cluster.wait_leader()
-        gateway = Gateway([cluster.endpoints[old.node - 1]], timeout_s=2)
+        endpoint = cluster.endpoints[old.node - 1]
         cluster.set_disk(old.node, 3_600_000)
         assert not can_write()
         successor(cluster, old)
@@ -121,9 +121,9 @@ with real.EtcdCluster(1, heartbeat_ms=20, election_ms=200) as cluster:
 
 def test_nothing_is_left_when_the_caller_is_killed() -> None:
     with single_etcd() as cluster:
-        gateway = Gateway(cluster.endpoints, timeout_s=DEADLINE_S)
+        (endpoint,) = cluster.endpoints
         with subprocess.Popen(
-            [sys.executable, "-c", CALLER, cluster.endpoints[0], str(DEADLINE_S)],
+            [sys.executable, "-c", CALLER, endpoint, str(DEADLINE_S)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             env={**os.environ, "PYTHONPATH": os.pathsep.join(p for p in sys.path if p)},
@@ -134,11 +134,11 @@ def test_nothing_is_left_when_the_caller_is_killed() -> None:
             assert [folder.is_dir() for folder in folders] == [True, True]
             pids = process_tree(caller.pid)[1:]
             assert len(pids) == 2 + 1 + 3  # supervisors, member, contenders
-            wait_until(lambda: keys_left(gateway, "/killed"), "the contenders have keys")
+            wait_until(lambda: keys_below(endpoint, "/killed"), "the contenders have keys")
             caller.kill()
         wait_until(lambda: not any(map(is_running, pids)), "all its processes have exited")
         wait_until(lambda: not any(folder.exists() for folder in folders), "its folders are gone")
-        wait_until(lambda: not keys_left(gateway, "/killed"), "its keys are gone")
+        wait_until(lambda: not keys_below(endpoint, "/killed"), "its keys are gone")
 
 
 def test_members_exit_when_their_supervisor_is_killed() -> None:

@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 
 import electionlab as el
-from electionlab.real.harness.etcd_client import Gateway, GatewayError
+from electionlab.client import RefusedError
 from electionlab.real.harness.processes import Processes
-from electionlab.real.recipes import flawed
 from tests.servers.external import PASSWORD, make_certificate, start_etcd, start_zookeeper
+from tests.servers.helpers import call_etcd, keys_below
 from tests.support import rows
 from tests.waiting import DEADLINE_S, wait_until
+
+USER = "root"
 
 
 def start_error(endpoint: str) -> str:
@@ -37,35 +39,38 @@ def test_etcd_is_reached_with_tls_and_a_password(
         monkeypatch.setenv("ETCDCTL_CERT", certificate)
         monkeypatch.setenv("ETCDCTL_KEY", key)
         wait_until(lambda: not start_error(url), "the certificate is accepted")
+        call_etcd(url, "auth/user/add", {"name": USER, "password": PASSWORD})
+        call_etcd(url, "auth/user/grant", {"user": USER, "role": "root"})
+        call_etcd(url, "auth/enable", {})
+        with pytest.raises(RefusedError, match=r"denied|user name is empty"):
+            keys_below(url, "/jobs")
+        monkeypatch.setenv("ETCDCTL_USER", f"{USER}:wrong")
+        with el.real.Contest(endpoints=[url], recipe="etcd", contenders=1) as refused:
+            wait_until(lambda: rows(refused.trace, kind="note"), "the contender reports an error")
+        assert "authentication failed" in rows(refused.trace, kind="note")[0]["text"]
+        monkeypatch.setenv("ETCDCTL_USER", f"{USER}:{PASSWORD}")
         with el.real.EtcdCluster(endpoints=[url]) as cluster:
-            gateway = Gateway([url], timeout_s=DEADLINE_S)
-            gateway.call("auth/user/add", {"name": "root", "password": PASSWORD})
-            gateway.call("auth/user/grant", {"user": "root", "role": "root"})
-            gateway.call("auth/enable", {})
-            with pytest.raises(GatewayError, match=r"denied|user name is empty"):
-                flawed.keys_left(gateway, "/")
-            monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
             assert cluster.wait_leader().node == 1
             with pytest.raises(el.real.ServerError, match="not started here"):
                 cluster.crash("leader")
             with el.real.Contest(cluster, contenders=2) as contest:
                 first = contest.crash(contest.wait_leader(DEADLINE_S))
                 contest.wait_leader(DEADLINE_S, other_than=first)
-            wait_until(lambda: not flawed.keys_left(gateway, contest.path), "its keys are gone")
-            gateway._token = "expired.token"
-            assert flawed.keys_left(gateway, contest.path) == []  # it gets a new token
-        for trace in (cluster.trace, contest.trace):
+            wait_until(lambda: not keys_below(url, contest.path), "its keys are gone")
+        assert "etcd 3." in cluster.trace.system["server"] == contest.trace.system["server"]
+        for trace in (cluster.trace, contest.trace, refused.trace):
             path = tmp_path / "trace.jsonl"
             trace.save(path)
             text = path.read_text()
-            assert "etcd 3." in text
-            for secret in (PASSWORD, "own.key", "own.pem", url.removeprefix("https://127.0.0.1")):
+            port = url.removeprefix("https://127.0.0.1")
+            for secret in (USER, PASSWORD, "own.key", "own.pem", port):
                 assert secret not in text
         assert rows(cluster.trace, role="leader")
 
 
+@pytest.mark.parametrize("recipe", ["zookeeper", "kazoo"])
 def test_zookeeper_is_reached_with_tls_and_a_password(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    recipe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     certificate, key = both = make_certificate(tmp_path)
     with Processes() as processes:
@@ -78,7 +83,7 @@ def test_zookeeper_is_reached_with_tls_and_a_password(
         wait_until(lambda: ensemble.is_ready(1), "the server has started")
         with ensemble:
             assert ensemble.wait_leader().node == 1
-            with el.real.Contest(ensemble, contenders=2, ttl_s=40) as contest:
+            with el.real.Contest(ensemble, recipe=recipe, contenders=2, ttl_s=40) as contest:
                 first = contest.resign(contest.wait_leader(DEADLINE_S))
                 contest.wait_leader(DEADLINE_S, other_than=first)
         for trace in (ensemble.trace, contest.trace):

@@ -1,4 +1,4 @@
-"""Runs the correct and the flawed election recipes on a real etcd and a real ZooKeeper."""
+"""Runs contests with the client, kazoo's recipe and the published mistakes on real servers."""
 
 from __future__ import annotations
 
@@ -12,12 +12,17 @@ import pytest
 from kazoo.client import KazooClient
 
 import electionlab as el
-from electionlab.real.contest import RECIPES
-from electionlab.real.harness.etcd_client import Gateway
+from electionlab.real.contender import RECIPES
 from electionlab.real.recipes import flawed
 from electionlab.real.recipes.kazoo_builtin import KazooElection
-from electionlab.real.recipes.zookeeper import ZooKeeperElection
-from tests.servers.helpers import assert_matches_schema, assert_one_leader_per_epoch, single_etcd
+from electionlab.traces.timeline import cut_spans
+from tests.servers.helpers import (
+    assert_matches_schema,
+    assert_one_leader_per_epoch,
+    call_etcd,
+    keys_below,
+    single_etcd,
+)
 from tests.waiting import DEADLINE_S, wait_until
 
 #: A test can wait for the short TTL to expire, but an overloaded machine may also miss a renewal.
@@ -41,7 +46,7 @@ def zookeeper() -> Iterator[el.real.RealCluster]:
 @pytest.fixture
 def server(request: pytest.FixtureRequest, recipe: str) -> Any:
     """The server that the test's recipe needs."""
-    return request.getfixturevalue(RECIPES[recipe])
+    return request.getfixturevalue(RECIPES[recipe][0])
 
 
 @contextlib.contextmanager
@@ -60,8 +65,7 @@ def count(contest: el.real.Contest, node: int, kind: str) -> int:
 
 def wait_for_empty_queue(server: el.real.RealCluster, path: str) -> None:
     if server.protocol == "etcd":
-        gateway = Gateway(server.endpoints, timeout_s=DEADLINE_S)
-        wait_until(lambda: not flawed.keys_left(gateway, path), "the leases expire")
+        wait_until(lambda: not keys_below(server.endpoints[0], path), "the leases expire")
         return
     client = KazooClient(server.endpoints[0], timeout=LONG_TTL_S)
     client.start(DEADLINE_S)
@@ -73,13 +77,13 @@ def wait_for_empty_queue(server: el.real.RealCluster, path: str) -> None:
 
 
 @pytest.mark.parametrize("recipe", CORRECT)
-def test_a_leader_that_resigns_is_replaced_while_its_session_lasts(
+def test_a_leader_that_resigns_is_replaced_while_its_process_lives(
     server: el.real.RealCluster, recipe: str
 ) -> None:
     with running(server, recipe, contenders=3, ttl_s=LONG_TTL_S, rest_s=3600) as contest:
         (first,) = contest.leaders
         wait_until(lambda: contest.writes, "the leader writes")
-        # It rests instead of campaigning again, but it keeps renewing its lease or session.
+        # It rests instead of campaigning again, and its process stays alive.
         assert contest.resign() == first
         second = contest.wait_leader(DEADLINE_S, other_than=first)
         assert contest.leaders == [second]
@@ -100,24 +104,34 @@ def test_a_crashed_leader_is_replaced_and_can_lead_again(
         assert contest.wait_leader(DEADLINE_S) == first
     assert_one_leader_per_epoch(contest.trace)
     wait_for_empty_queue(server, contest.path)
+    assert contest.crash_takeovers  # they need the time of the last renewal
 
 
 def test_a_crashed_leader_is_replaced_only_when_its_lease_ends(etcd: el.real.RealCluster) -> None:
-    gateway = Gateway(etcd.endpoints, timeout_s=DEADLINE_S)
+    (endpoint,) = etcd.endpoints
     with running(etcd, "etcd", ttl_s=3600) as contest:
-        (leader_key,) = [
-            key
-            for key in gateway.call("kv/range", {"key": "AA==", "range_end": "AA=="})["kvs"]
-            if int(key["create_revision"]) == max(event.token for event in contest.events)
-        ]
-        wait_until(lambda: len(flawed.keys_left(gateway, contest.path)) == 2, "both are queued")
+        wait_until(lambda: len(keys_below(endpoint, contest.path)) == 2, "both are queued")
         first = contest.crash()
         assert contest.leaders == []
-        assert len(flawed.keys_left(gateway, contest.path)) == 2
-        gateway.call("lease/revoke", {"ID": leader_key["lease"]})
+        leader_key, _ = keys_below(endpoint, contest.path)
+        call_etcd(endpoint, "lease/revoke", {"ID": leader_key["lease"]})
         contest.wait_leader(DEADLINE_S, other_than=first)
     (takeover,) = contest.crash_takeovers
     assert takeover.renewed_ns < takeover.crashed_ns < takeover.led_ns
+
+
+def test_a_leader_whose_key_is_deleted_stops_and_joins_the_queue_again(
+    etcd: el.real.RealCluster,
+) -> None:
+    (endpoint,) = etcd.endpoints
+    # Without fencing, no refused write can tell it to stop.
+    with running(etcd, "etcd", ttl_s=3600, fenced=False) as contest:
+        wait_until(lambda: len(keys_below(endpoint, contest.path)) == 2, "both are queued")
+        (first,) = contest.leaders
+        call_etcd(endpoint, "kv/deleterange", {"key": keys_below(endpoint, contest.path)[0]["key"]})
+        wait_until(lambda: contest.leaders == [3 - first], "only the other one leads")
+        contest.resign()
+        wait_until(lambda: contest.leaders == [first], "the first one leads again")
 
 
 @pytest.mark.parametrize(
@@ -145,7 +159,7 @@ def test_only_fencing_stops_the_late_write_of_a_paused_leader(
     assert_matches_schema(contest.trace, tmp_path / "contest.jsonl")
 
 
-@pytest.mark.parametrize("recipe", ["etcd", "zookeeper"])
+@pytest.mark.parametrize("recipe", CORRECT)
 def test_a_leader_that_is_cut_off_stops_by_itself(
     server: el.real.RealCluster, recipe: str, tmp_path: Path
 ) -> None:
@@ -159,6 +173,7 @@ def test_a_leader_that_is_cut_off_stops_by_itself(
         assert contest.wait_leader(DEADLINE_S) == isolated
     assert_one_leader_per_epoch(contest.trace)
     assert_matches_schema(contest.trace, tmp_path / "contest.jsonl")
+    assert [(isolated, 3) in span.links for span in cut_spans(contest.trace)] == [True]
     text = (tmp_path / "contest.jsonl").read_text(encoding="utf-8")
     assert "127.0.0.1" not in text  # not even in the contender's errors
 
@@ -166,10 +181,10 @@ def test_a_leader_that_is_cut_off_stops_by_itself(
 def test_kazoos_recipe_does_not_wait_behind_its_own_old_lock(
     zookeeper: el.real.RealCluster,
 ) -> None:
-    election = KazooElection(zookeeper.endpoints, "/again", "only", LONG_TTL_S)
+    election = KazooElection(zookeeper.endpoints, "/again", name="only", ttl_s=LONG_TTL_S)
     with contextlib.closing(election):
         first = election.campaign()
-        assert election.campaign() > first
+        assert election.campaign().token > first.token
 
 
 # --- published mistakes ---------------------------------------------------------------------------
@@ -177,7 +192,7 @@ def test_kazoos_recipe_does_not_wait_behind_its_own_old_lock(
 
 def assert_both_keep_leading(contest: el.real.Contest) -> None:
     wait_until(lambda: len(contest.leaders) == 2, "both contenders lead")
-    renewals = {node: count(contest, node, "renews") + 2 for node in (1, 2)}
+    renewals = {node: count(contest, node, "renews") + 3 for node in (1, 2)}
     wait_until(
         lambda: all(count(contest, node, "renews") >= renewals[node] for node in renewals),
         "both have received the replies to two more renewals",
@@ -207,28 +222,21 @@ class WaitsForeverError(Exception):
     """The contender waits for an event, although the queue holds nobody else."""
 
 
-@pytest.mark.parametrize("make", [ZooKeeperElection, flawed.ignored_vanishing])
-def test_only_the_flawed_recipe_waits_for_a_predecessor_that_is_gone(
-    zookeeper: el.real.RealCluster, make: Any, tmp_path: Path
+def test_the_flawed_recipe_waits_for_a_predecessor_that_is_gone(
+    zookeeper: el.real.RealCluster,
 ) -> None:
-    path = f"/{tmp_path.name}"
-    first, second = (make(zookeeper.endpoints, path, name, LONG_TTL_S) for name in "ab")
+    make = flawed.IgnoredVanishing
+    first, second = (make(zookeeper.endpoints, "/gone", name=n, ttl_s=LONG_TTL_S) for n in "ab")
     with contextlib.closing(first), contextlib.closing(second):
         first.campaign()
-        get_children = second.client.get_children
-
-        def list_queue_then_resign(path: str) -> Any:
-            names = get_children(path)
-            if first.leads:
-                first.resign()
-            return names
-
-        second.client.get_children = list_queue_then_resign
-        second._changed.wait = mock.Mock(side_effect=WaitsForeverError)
-        with contextlib.suppress(WaitsForeverError):
-            second.campaign()
-        assert not first.leads
-        assert second.leads == (make is ZooKeeperElection)
+        with mock.patch.multiple(flawed, time=mock.DEFAULT, threading=mock.DEFAULT) as modules:
+            # The leader resigns after the other has listed the queue, and before it watches.
+            modules["time"].sleep = lambda _: first.resign()
+            modules["threading"].Event().wait.side_effect = WaitsForeverError
+            with pytest.raises(WaitsForeverError):
+                second.campaign()
+        assert second.client.get_children("/gone") == [second.lock.node]
+        modules["threading"].Event().set.assert_not_called()
 
 
 def test_the_flawed_zookeeper_recipe_elects_one_leader_without_faults(

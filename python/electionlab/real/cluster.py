@@ -401,7 +401,7 @@ class RealCluster(ABC):
         b = whole_number("receiver", receiver, 1, self.nodes)
         directions: set[Direction] = {(a, b), (b, a)} if both_ways else {(a, b)}
         self._require_links().set_cut(self._require_links().cut | directions)
-        self._record("cut", fields={"from": [a], "to": [b], "both_ways": both_ways})
+        self._record("cut", fields={"sender": [a], "receiver": [b], "both_ways": both_ways})
 
     def set_jitter(self, jitter_ms: float) -> None:
         """Makes the proxy delay each piece of data by a random time of up to ``jitter_ms``."""

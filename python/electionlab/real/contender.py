@@ -10,10 +10,26 @@ from __future__ import annotations
 import http.client
 import json
 import logging
+import re
 import signal
 import sys
 import time
 from typing import Any
+
+from electionlab._util.optional import require
+from electionlab.client import EtcdElection, ZooKeeperElection
+from electionlab.real.harness import etcd_client, zookeeper_auth
+from electionlab.real.recipes import flawed, kazoo_builtin
+
+#: For each recipe, the service that it uses and its class.
+RECIPES: dict[str, tuple[str, Any]] = {
+    "etcd": ("etcd", EtcdElection),
+    "zookeeper": ("zookeeper", ZooKeeperElection),
+    "kazoo": ("zookeeper", kazoo_builtin.KazooElection),
+    "unconditional_put": ("etcd", flawed.UnconditionalPut),
+    "unread_renewal": ("etcd", flawed.UnreadRenewal),
+    "ignored_vanishing": ("zookeeper", flawed.IgnoredVanishing),
+}
 
 
 def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
@@ -25,60 +41,70 @@ def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
     sys.stdout.flush()
 
 
-class KazooRenewalLogger(logging.Handler):
-    """A logging handler that reports a session renewal whenever kazoo sends a ZooKeeper request.
+def log_error(text: str, endpoints: list[str]) -> None:
+    """Logs an error for the trace, which must hold no server's address and no user's name."""
+    for number, endpoint in enumerate(endpoints, start=1):
+        text = text.replace(endpoint.rpartition("://")[2], f"server {number}")
+    log("error", error=re.sub(r" \(user=.*\)", "", text))
 
-    ZooKeeper renews a session on every request, not only on pings.
-    """
+
+class WarningLogger(logging.Handler):
+    """Logs each of the client's warnings as an error event."""
+
+    def __init__(self, endpoints: list[str]) -> None:
+        super().__init__(logging.WARNING)
+        self._endpoints = endpoints
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Logs a session renewal if kazoo's log record says that it is sending a request."""
-        if str(record.msg).startswith("Sending request"):
-            log("renews")
+        """Logs the record's message."""
+        log_error(record.getMessage(), self._endpoints)
 
 
-def make_election(plan: dict[str, Any]) -> Any:
-    """Creates the etcd or ZooKeeper election client that ``plan["recipe"]`` names.
+def log_lease_renewals() -> None:
+    """Logs a renewal for each request that starts or renews an etcd lease, as soon as it is sent.
 
-    The client is set up to log each renewal of its lease or session.
+    The client reports a renewal only when it is confirmed. But etcd also counts one whose sender is
+    killed before the reply arrives.
     """
-    recipe, endpoints = plan["recipe"], plan["endpoints"]
-    if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
-        from electionlab.real.recipes import flawed
-        from electionlab.real.recipes.kazoo_builtin import KazooElection
-        from electionlab.real.recipes.zookeeper import ZooKeeperElection
+    request = http.client.HTTPConnection.request
 
-        logger = logging.getLogger("kazoo.client")
-        logger.addHandler(KazooRenewalLogger())
-        # kazoo logs its pings at level 5, which is below DEBUG.
-        logger.setLevel(5)
-        logger.propagate = False
-        zookeeper_recipes: dict[str, Any] = {
-            "zookeeper": ZooKeeperElection,
-            "kazoo": KazooElection,
-            "ignored_vanishing": flawed.ignored_vanishing,
-        }
-        return zookeeper_recipes[recipe](endpoints, plan["path"], plan["name"], plan["ttl_s"])
-    from electionlab.real.harness.etcd_client import Gateway
-    from electionlab.real.recipes import flawed
-    from electionlab.real.recipes.etcd import EtcdElection
+    def send_and_log(link: Any, method: str, url: str, *rest: Any) -> None:
+        sent_ns = time.monotonic_ns()
+        request(link, method, url, *rest)
+        if url.endswith(("/lease/grant", "/lease/keepalive")):
+            log("renews", at_ns=sent_ns)
 
-    recipes: dict[str, Any] = {
-        "etcd": EtcdElection,
-        "unconditional_put": flawed.UnconditionalPut,
-        "unread_renewal": flawed.UnreadRenewal,
-    }
+    http.client.HTTPConnection.request = send_and_log  # type: ignore[assignment,method-assign]
 
-    class RenewalLogger(Gateway):
-        def call(self, path: str, body: Any, *, timeout_s: float | None = None) -> dict[str, Any]:
-            sent = time.monotonic_ns()
-            answer = super().call(path, body, timeout_s=timeout_s)
-            if path in ("lease/grant", "lease/keepalive"):
-                log("renews", at_ns=sent)
-            return answer
 
-    gateway = RenewalLogger(endpoints, timeout_s=max(0.5, plan["ttl_s"] / 3))
-    return recipes[recipe](gateway, plan["path"] + "/", plan["name"], int(plan["ttl_s"]))
+def log_session_renewals() -> None:
+    """Logs a renewal for each request in the ZooKeeper session that owns the contender's znode.
+
+    Every request renews a session. That includes kazoo's pings, which the election never sees.
+    """
+    require("kazoo")
+    from kazoo.protocol.connection import ConnectionHandler
+    from kazoo.protocol.serialization import Create
+
+    submit, owner = ConnectionHandler._submit, None
+
+    def log_and_submit(connection: Any, request: Any, *rest: Any) -> None:
+        nonlocal owner
+        if isinstance(request, Create):
+            owner = connection
+        if connection is owner:
+            log("renews")
+        submit(connection, request, *rest)
+
+    ConnectionHandler._submit = log_and_submit
+
+
+def make_election(recipe: str, endpoints: list[str], path: str, name: str, ttl_s: float) -> Any:
+    """Creates a recipe's election, with the credentials in the environment. It does not connect."""
+    readers = {"etcd": etcd_client.arguments, "zookeeper": zookeeper_auth.arguments}
+    # The other recipes read the environment themselves.
+    login = readers[recipe](endpoints) if recipe in readers else {}
+    return RECIPES[recipe][1](endpoints, path, name=name, ttl_s=ttl_s, **login)
 
 
 def write(storage: str, name: str, token: int) -> bool:
@@ -92,12 +118,20 @@ def write(storage: str, name: str, token: int) -> bool:
         link.close()
 
 
-def describe(error: Exception, endpoints: list[str]) -> str:
-    """Formats an error for the trace, with each server's address replaced by its number."""
-    text = f"{type(error).__name__} {error}".strip()
-    for number, endpoint in enumerate(endpoints, start=1):
-        text = text.replace(endpoint, f"server {number}")
-    return text
+def work(plan: dict[str, Any], token: int) -> bool:
+    """Does one round of the leader's work, and returns False if the storage refuses its write."""
+    log("works")
+    # Sleep to simulate work. The process has just checked that it leads, but it can lose leadership
+    # during this sleep and will then still send the write below.
+    time.sleep(plan["work_ms"] / 1e3)
+    log("writes")
+    try:
+        if not write(plan["storage"], plan["name"], token):
+            log("refused", token=token)
+            return False
+    except OSError as error:
+        log("error", error=str(error))
+    return True
 
 
 def contend(plan: dict[str, Any]) -> None:
@@ -108,42 +142,29 @@ def contend(plan: dict[str, Any]) -> None:
     requests: list[str] = []
     signal.signal(signal.SIGUSR1, lambda *_: requests.append("resign"))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-    election = make_election(plan)
+    recipe, endpoints = plan["recipe"], plan["endpoints"]
+    {"etcd": log_lease_renewals, "zookeeper": log_session_renewals}[RECIPES[recipe][0]]()
+    logging.getLogger("electionlab.client").addHandler(WarningLogger(endpoints))
+    election = make_election(recipe, endpoints, plan["path"], plan["name"], plan["ttl_s"])
     try:
         while True:
             log("waits")
             try:
-                token = election.campaign()
-            except Exception as error:
-                # Start over, because the servers are unreachable or the session has expired.
-                log("error", error=describe(error, plan["endpoints"]))
-                election.abandon()
-                time.sleep(0.1)
-                continue
-            log("leads", token=token, granted_s=getattr(election, "granted_s", None))
-            while election.leads and "resign" not in requests:
-                log("works")
-                # Sleep to simulate work. The process has just checked that it leads, but it can
-                # lose leadership during this sleep and will then still send the write below.
-                time.sleep(plan["work_ms"] / 1e3)
-                log("writes")
-                try:
-                    accepted = write(plan["storage"], plan["name"], token)
-                except OSError as error:
-                    log("error", error=str(error))
-                    continue
-                if not accepted:
-                    log("refused", token=token)
-                    election.abandon()
-                    break
-            if "resign" in requests:
+                leadership = election.campaign()
+                log("leads", token=leadership.token)
+                while not leadership.lost.is_set() and not requests:
+                    if not work(plan, leadership.token):
+                        break
+                rest_s = plan["rest_s"] if requests else 0
+                log("resigns" if requests else "stops")
                 requests.clear()
-                log("resigns")
                 election.resign()
-                log("stops")
-                time.sleep(plan["rest_s"])
-            else:
-                log("stops")
+            except Exception as error:
+                # The client raises only before its first connection or if it is refused, but the
+                # other recipes raise at every outage.
+                log_error(f"{type(error).__name__} {error}".strip(), endpoints)
+                rest_s = 0.1
+            time.sleep(rest_s)
     finally:
         log("ends")
         election.close()

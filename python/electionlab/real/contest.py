@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from electionlab._util.untrusted import new_lines, parse_json
 from electionlab._util.validation import no_such, whole_number
 from electionlab.real.cluster import RealCluster
+from electionlab.real.contender import RECIPES, make_election
 from electionlab.real.harness import discovery
 from electionlab.real.harness.discovery import check_endpoints
 from electionlab.real.harness.processes import Processes, ServerError
@@ -29,15 +30,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _CONTENDER = Path(__file__).with_name("contender.py")
-#: Maps the name of each client-side election algorithm (recipe) to the service that it uses.
-RECIPES = {
-    "etcd": "etcd",
-    "zookeeper": "zookeeper",
-    "kazoo": "zookeeper",
-    "unconditional_put": "etcd",
-    "unread_renewal": "etcd",
-    "ignored_vanishing": "zookeeper",
-}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -150,8 +142,8 @@ class Contest:
         contenders: The number of contenders, from 1 to 20.
         ttl_s: The lease TTL or session timeout in seconds. etcd requires a whole number.
         recipe: The election recipe. The default is "etcd" or "zookeeper", to match the cluster.
-            "kazoo" is that library's own recipe. "unconditional_put", "unread_renewal" and
-            "ignored_vanishing" are published mistakes.
+            These two run `electionlab.client`. "kazoo" is that library's own recipe.
+            "unconditional_put", "unread_renewal" and "ignored_vanishing" are published mistakes.
         fenced: Whether the storage refuses a token that is lower than one seen before.
         work_ms: The time between the leadership check and the write in each round.
         rest_s: How long a contender rests after it has resigned, before it campaigns again.
@@ -185,9 +177,10 @@ class Contest:
         recipe = recipe or (cluster.protocol if cluster is not None else None)
         if recipe not in RECIPES:
             raise no_such("recipe", recipe, RECIPES)
-        if cluster is not None and RECIPES[recipe] != cluster.protocol:
+        self._service = RECIPES[recipe][0]
+        if cluster is not None and self._service != cluster.protocol:
             raise ValueError(f"recipe={recipe!r}: does not run on {cluster.protocol}")
-        if not 0 < ttl_s <= 3600 or (RECIPES[recipe] == "etcd" and ttl_s != int(ttl_s)):
+        if not 0 < ttl_s <= 3600 or (self._service == "etcd" and ttl_s != int(ttl_s)):
             raise ValueError(f"ttl_s={ttl_s!r}: must be above 0 and, for etcd, a whole number")
         if not 0 <= work_ms <= 60_000:
             raise ValueError(f"work_ms={work_ms!r}: must be from 0 to 60000")
@@ -222,12 +215,15 @@ class Contest:
 
         Raises:
             NotInstalledError: The client library is missing.
+            ValueError: The path is not allowed, or a certificate's file cannot be read.
         """
         if self._processes is not None:
             raise ServerError("the contest is already running")
-        if RECIPES[self.recipe] == "zookeeper":
+        if self._service == "zookeeper":
             discovery.require_kazoo()
         endpoints = self.endpoints
+        # Report a wrong path or certificate file here, because a contender would only exit.
+        make_election(self.recipe, endpoints, self.path, "contender", self.ttl_s).close()
         self._processes = Processes()
         self._launched: dict[int, int] = {}
         self._read: dict[int, tuple[int, list[ContenderEvent]]] = {}
@@ -399,7 +395,7 @@ class Contest:
             raise ValueError("partitions=False: contenders are cut off only with partitions=True")
         node, service = self._resolve(node), self.nodes + 1
         self._links.set_cut(self._links.cut | {(node, service), (service, node)})
-        self._record("cut", fields={"from": [node], "to": [service], "both_ways": True})
+        self._record("cut", fields={"sender": [node], "receiver": [service], "both_ways": True})
         return node
 
     def heal(self) -> None:
@@ -532,7 +528,7 @@ class Contest:
             if action != "crash":
                 continue
             own = [e for e in event if e.node == node and e.mono_ns < at]
-            states = [e.kind for e in own if e.kind in ("waits", "leads", "stops")]
+            states = [e.kind for e in own if e.kind in ("waits", "leads", "resigns", "stops")]
             renewals = [e.mono_ns for e in own if e.kind == "renews"]
             after = [e.mono_ns for e in event if e.kind == "leads" and e.mono_ns > at]
             if states and states[-1] == "leads" and renewals and after:
@@ -550,7 +546,7 @@ class Contest:
         about = self._cluster.system if self._cluster is not None else {"server": "existing"}
         system = {**about, "recipe": self.recipe, "ttl_s": self.ttl_s, "fenced": self._fenced}
         recorder = Recorder(
-            self.recipe, self.nodes, system, services=[RECIPES[self.recipe], "storage"],
+            self.recipe, self.nodes, system, services=[self._service, "storage"],
             messages=["Write", "Refused"],
         )  # fmt: skip
         storage = self.nodes + 2

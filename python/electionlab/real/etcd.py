@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import closing
 
 from electionlab._util.validation import whole_number
+from electionlab.client import RefusedError
+from electionlab.client._gateway import Gateway, Json, encode
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery
-from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
+from electionlab.real.harness import discovery, etcd_client
 from electionlab.real.harness.processes import ServerError
 
 
@@ -139,17 +141,30 @@ class EtcdCluster(RealCluster):
             *self._no_fsync,
         ]  # fmt: skip
 
+    def _gateway(self, node: int) -> Gateway:
+        if node not in self._gateways:
+            # Another thread may be here too, and its gateway must not be replaced.
+            self._gateways.setdefault(node, etcd_client.gateway([self.endpoints[node - 1]], 2))
+        return self._gateways[node]
+
+    def stop(self) -> None:
+        """Stops all members as `RealCluster.stop` does, and closes the connections to them."""
+        try:
+            super().stop()
+        finally:
+            while self._gateways:
+                self._gateways.popitem()[1].close()
+
     def is_ready(self, node: int) -> bool:
         """Whether a member knows which member is the leader."""
         try:
             return self.status(node)[1] != 0
-        except GatewayError:
+        except OSError:
             return False
 
     def status(self, node: int) -> tuple[str, int, int]:
         """Asks a member for its role, leader and term."""
-        gateway = self._gateways.setdefault(node, Gateway([self.endpoints[node - 1]], timeout_s=2))
-        status = gateway.call("maintenance/status", {})
+        status = _call(self._gateway(node), "maintenance/status", {})
         own, leads = int(status["header"]["member_id"]), int(status.get("leader", 0))
         self._ids[f"{own:x}"] = node
         if self.external:
@@ -162,15 +177,23 @@ class EtcdCluster(RealCluster):
 
     def write(self, node: int) -> None:
         """Writes one small value through a member. Raises OSError if that fails."""
-        self._gateways[node].call("kv/put", {"key": to_json("/electionlab/write")})
+        _call(self._gateway(node), "kv/put", {"key": encode("/electionlab/write")})
 
     def transfer(self, leader: int, to: int) -> None:
         """Asks the leader to hand over to another member. Raises OSError if that fails."""
         target = next(int(name, 16) for name, node in self._ids.items() if node == to)
-        request = {"targetID": str(target)}
-        self._gateways[leader].call("maintenance/transfer-leadership", request, timeout_s=10)
+        with closing(etcd_client.gateway([self.endpoints[leader - 1]], timeout_s=10)) as gateway:
+            _call(gateway, "maintenance/transfer-leadership", {"targetID": str(target)})
 
     def _observe(
         self, node: int, event: LogEvent, before: RoleObservation
     ) -> RoleObservation | None:
         return observation_of(event, before, node, self._ids.get(event.peer, 0))
+
+
+def _call(gateway: Gateway, path: str, body: Json) -> Json:
+    """Sends a request. Any failure is an OSError, as for the other kinds of cluster."""
+    try:
+        return gateway.call(path, body)
+    except RefusedError as error:
+        raise ConnectionError(str(error)) from None

@@ -91,10 +91,10 @@ class ZooKeeperEnsemble(RealCluster):
         """The shortest session timeout that the servers grant, which is two ticks."""
         return 2 * self.tick_ms
 
-    def expired_ns(self, after_ns: int) -> int | None:
-        """Returns the time of the first session expiry logged after ``after_ns``, or None.
+    def expired_ns(self, after_ns: int, before_ns: int) -> int | None:
+        """Returns the time of the last session expiry logged between two times, or None.
 
-        Both times are on the machine's monotonic clock.
+        All times are on the machine's monotonic clock.
         """
         ahead = time.time_ns() - time.monotonic_ns()
         found = []
@@ -105,9 +105,9 @@ class ZooKeeperEnsemble(RealCluster):
                 lines, end = new_lines(self.processes.log(f"member{node}"), read)
                 for line in lines:
                     for event in ZOOKEEPER.events(line.decode(errors="replace")):
-                        if event.kind == "expires" and (at := event.wall_ns - ahead) > after_ns:
-                            found.append(at)
-        return min(found, default=None)
+                        if event.kind == "expires":
+                            found.append(event.wall_ns - ahead)
+        return max((at for at in found if after_ns < at <= before_ns), default=None)
 
     def _ports_per_member(self) -> int:
         return 5

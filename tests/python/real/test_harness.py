@@ -13,8 +13,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real.harness import golang
-from electionlab.real.harness.etcd_client import Gateway, GatewayError
+from electionlab.real.harness import etcd_client, golang, zookeeper_auth
 from electionlab.real.harness.processes import Processes
 from electionlab.real.harness.proxy import Proxy
 
@@ -73,6 +72,8 @@ def test_invalid_settings_are_refused() -> None:
         el.real.Contest(endpoints=["127.0.0.1:1"], recipe="paxos")
     with pytest.raises(ValueError, match=r"ttl_s=1\.5"):
         el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
+    with pytest.raises(ValueError, match="path='/'"):
+        el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", path="/").start()
     with pytest.raises(el.real.ServerError, match="election timeout is not known"):
         _ = el.real.EtcdCluster(endpoints=["127.0.0.1:2379"]).min_ttl_s
     result = CliRunner().invoke(app, ["study", "calibrate", "consul"])
@@ -109,13 +110,28 @@ def test_two_clusters_never_get_the_same_port() -> None:
             assert other.reserve_ports(1) != ports
 
 
-def test_the_gateway_authenticates_again_after_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ETCDCTL_USER", "name:password")
-    gateway = Gateway(["127.0.0.1:1"])
-    with mock.patch.object(gateway, "call", side_effect=[GatewayError(), {"token": "second"}]):
-        with pytest.raises(GatewayError):
-            gateway._headers()
-        assert gateway._headers() == {"Authorization": "second"}
+def test_certificates_from_the_environment_are_used_only_with_tls(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # Otherwise, a user who has set them for etcdctl could not reach the servers started here.
+    monkeypatch.setenv("ETCDCTL_CACERT", "ca.pem")
+    monkeypatch.setenv("ZK_CACERT", "ca.pem")
+    for module, scheme in ((etcd_client, "https://"), (zookeeper_auth, "tls://")):
+        assert "ca_file" not in module.arguments(["host:1"])
+        assert module.arguments([f"{scheme}host:1"])["ca_file"] == "ca.pem"
+
+
+def test_a_password_may_contain_colons_and_is_not_repeated_in_an_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("ETCDCTL_USER", "name:se:cret")
+    monkeypatch.setenv("ZK_AUTH", "digest:name:se:cret")
+    for module in (etcd_client, zookeeper_auth):
+        assert module.arguments(["host:1"]) == {"user": "name", "password": "se:cret"}
+    monkeypatch.setenv("ZK_AUTH", "name:secret")
+    with pytest.raises(ValueError, match="ZK_AUTH") as error:
+        zookeeper_auth.arguments(["host:1"])
+    assert "secret" not in str(error.value)
 
 
 @pytest.mark.needs("linux")

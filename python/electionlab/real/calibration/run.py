@@ -63,7 +63,7 @@ def _kill_contenders(
     settle_ms: float,
     spread_ms: float,
     seed: int,
-    ended: Callable[[int], int | None],
+    ended: Callable[[int, int], int | None],
 ) -> Iterator[tuple[float, float]]:
     """Repeatedly kills the client process that holds leadership, and times each takeover.
 
@@ -73,8 +73,9 @@ def _kill_contenders(
 
     Yields:
         The times from the kill to the next leader and from the last renewal to the expiry, in ms.
-        `ended` returns the first expiry after a given moment, on the monotonic clock. If it returns
-        None, the start of the next leader is used.
+        `ended` returns the last expiry between two moments on the monotonic clock, because the
+        client's session for reading may expire earlier. If it returns None, the start of the next
+        leader is used.
     """
     moments = random.Random(seed)
     for _ in range(kills):
@@ -89,7 +90,7 @@ def _kill_contenders(
         found = contest.crash_takeovers
         if len(found) > began:
             last = found[-1]
-            end_ns = ended(last.crashed_ns) or last.led_ns
+            end_ns = ended(last.crashed_ns, last.led_ns) or last.led_ns
             yield (last.led_ns - last.crashed_ns) / 1e6, (end_ns - last.renewed_ns) / 1e6
         time.sleep(moments.uniform(0, spread_ms / 4) / 1e3)
         contest.restart(leader)
@@ -234,7 +235,7 @@ def measure_etcd_lease(
     granted = max(ttl_s, cluster.min_ttl_s)
     contest = Contest(cluster, contenders=contenders, ttl_s=ttl_s, work_ms=250)
     with cluster, contest:
-        takeovers = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda _: None)
+        takeovers = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda *_: None)
         real, since = _collect(takeovers, kills, progress)
     about = cluster.system | {"contenders": contenders, "ttl_s": ttl_s, "granted_s": granted}
     return Measured("etcd-lease", "crash", about, np.array(real), (), np.array(since))
@@ -246,8 +247,8 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
     The simulation uses the settings in ``measured``.
 
     A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
-    half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
-    the TTL from the kill.
+    half second. The client renews its lease every third of the TTL. The naive model counts the TTL
+    from the kill.
     """
     granted = 1000.0 * measured.system["granted_s"]
     protocol = catalog.EtcdRecipe(
@@ -295,12 +296,13 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     The clients hold leadership through their ZooKeeper sessions. The simulation uses the settings
     in ``measured``.
 
-    A session expires at the first server tick after one timeout of silence. The client library
-    kazoo draws a jitter of 10 to 400 ms, and pings after max(timeout / 3 - jitter, jitter). The
-    naive model counts the timeout from the kill.
+    A session expires at the first server tick after one timeout of silence. The client renews it
+    a quarter of the timeout after the last renewal. kazoo draws a jitter of 10 to 400 ms, and pings
+    after a silence of max(timeout / 3 - jitter, jitter), which can be shorter if the timeout is
+    below 4.8 s. The naive model counts the timeout from the kill.
     """
     session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
-    pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]
+    pings = [min(session / 4, max(session / 3 - 10.0 * j, 10.0 * j)) for j in range(1, 41)]
     protocol = catalog.ZkRecipe(
         nodes=measured.system["contenders"], session_timeout_ms=session, tick_ms=tick,
         poll_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from electionlab._util import system
-from electionlab.real.harness import zookeeper_auth
+from electionlab.real.harness import etcd_client, zookeeper_auth
 from electionlab.real.harness.install import NotInstalledError, zookeeper_folder
 
 
@@ -180,6 +180,5 @@ def credentials() -> dict[str, str]:
 
     Their values are never written to a trace.
     """
-    etcd_names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_USER")
-    names = (*etcd_names, *zookeeper_auth.NAMES)
+    names = (*etcd_client.NAMES, *zookeeper_auth.NAMES)
     return {name: os.environ[name] for name in names if name in os.environ}

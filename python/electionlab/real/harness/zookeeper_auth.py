@@ -1,21 +1,37 @@
 """Reads TLS settings and credentials for ZooKeeper from the environment.
 
-``ZK_CACERT``, ``ZK_CERT`` and ``ZK_KEY`` name PEM files. ``ZK_AUTH`` is "scheme:credentials", such
-as "digest:name:password". They are never stored in a trace.
+``ZK_CACERT``, ``ZK_CERT`` and ``ZK_KEY`` name PEM files, which are used for endpoints that begin
+with "tls://". ``ZK_AUTH`` is "digest:name:password". They are never stored in a trace.
 """
 
 from __future__ import annotations
 
 import os
 import socket
-import ssl
 from collections.abc import Sequence
 from typing import Any
 
-from electionlab._util.optional import require
+from electionlab.client._settings import make_settings, open_socket
 
-TLS = "tls://"
-NAMES = ("ZK_CACERT", "ZK_CERT", "ZK_KEY", "ZK_AUTH")
+_FILES = {"ca_file": "ZK_CACERT", "cert_file": "ZK_CERT", "key_file": "ZK_KEY"}
+NAMES = (*_FILES.values(), "ZK_AUTH")
+
+
+def arguments(endpoints: Sequence[str]) -> dict[str, Any]:
+    """The arguments of `ZooKeeperElection` for TLS and for the login to these servers.
+
+    Raises:
+        ValueError: ``ZK_AUTH`` has another form.
+    """
+    found = {}
+    if any(endpoint.startswith("tls://") for endpoint in endpoints):
+        found = {argument: os.environ.get(name) for argument, name in _FILES.items()}
+    if login := os.environ.get("ZK_AUTH"):
+        parts = login.split(":", 2)
+        if len(parts) < 3 or parts[0] != "digest":
+            raise ValueError("ZK_AUTH=...: must be 'digest:name:password'")
+        found |= {"user": parts[1], "password": parts[2]}
+    return found
 
 
 def connect(endpoint: str, timeout_s: float) -> socket.socket:
@@ -24,31 +40,5 @@ def connect(endpoint: str, timeout_s: float) -> socket.socket:
     Raises:
         OSError: The connection failed.
     """
-    host, _, port = endpoint.removeprefix(TLS).rpartition(":")
-    link = socket.create_connection((host.strip("[]"), int(port)), timeout_s)
-    if not endpoint.startswith(TLS):
-        return link
-    try:
-        context = ssl.create_default_context(cafile=os.environ.get("ZK_CACERT"))
-        if "ZK_CERT" in os.environ:
-            context.load_cert_chain(os.environ["ZK_CERT"], os.environ.get("ZK_KEY"))
-        return context.wrap_socket(link, server_hostname=host.strip("[]"))
-    except BaseException:
-        link.close()
-        raise
-
-
-def kazoo_arguments(endpoints: Sequence[str]) -> dict[str, Any]:
-    """The arguments of `KazooClient` for these servers, including TLS and credentials."""
-    arguments: dict[str, Any] = {"hosts": ",".join(e.removeprefix(TLS) for e in endpoints)}
-    if any(endpoint.startswith(TLS) for endpoint in endpoints):
-        names = {"ca": "ZK_CACERT", "certfile": "ZK_CERT", "keyfile": "ZK_KEY"}
-        files = {own: os.environ[name] for own, name in names.items() if name in os.environ}
-        arguments |= {"use_ssl": True, "verify_certs": True, **files}
-    scheme, _, credential = os.environ.get("ZK_AUTH", "").partition(":")
-    if scheme:
-        require("kazoo")
-        from kazoo.security import CREATOR_ALL_ACL
-
-        arguments |= {"auth_data": [(scheme, credential)], "default_acl": CREATOR_ALL_ACL}
-    return arguments
+    settings = make_settings(endpoint, ("tcp", "tls"), timeout_s=timeout_s, **arguments([endpoint]))
+    return open_socket(settings.endpoints[0], settings.tls, timeout_s)

@@ -1,9 +1,7 @@
 """Faulty election code from published examples.
 
-Each example can elect several leaders, or none.
-
-The mistakes are deliberate. You can use these snippets in a `Contest` in place of the correct
-recipes.
+Each example can elect several leaders, or none. The mistakes are deliberate, so that a `Contest`
+can show their effects. For a real service, use `electionlab.client`.
 
 - `UnconditionalPut`: puts its name under one key, reads it back, and leads if the name is its own.
 - `UnreadRenewal`: wins properly, then renews its lease and never reads what the renewal answers.
@@ -17,45 +15,46 @@ import contextlib
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any
 
-from electionlab.real.harness.etcd_client import (
-    Gateway,
-    GatewayError,
-    from_json,
-    prefix_end,
-    to_json,
-)
+from electionlab.client import ElectionError
+from electionlab.client._gateway import decode, encode
+from electionlab.real.harness import etcd_client
+from electionlab.real.recipes import Claim
+from electionlab.real.recipes.kazoo_builtin import KazooElection
 
 
 class _OneKey:
     """The base class of the flawed etcd elections, in which all contenders use a single key.
 
-    It renews the lease in a thread, but ignores etcd's replies.
+    It renews its lease in a thread, but ignores etcd's replies.
     """
 
-    def __init__(self, gateway: Gateway, prefix: str, name: str, ttl_s: int) -> None:
-        self.gateway, self.prefix, self.name, self.ttl_s = gateway, prefix, name, ttl_s
-        self.key = to_json(prefix + "leader")
-        self.token = 0
-        self.leads = False
+    def __init__(self, endpoints: Sequence[str], path: str, *, name: str, ttl_s: float) -> None:
+        self.gateway = etcd_client.gateway(endpoints, max(0.5, ttl_s / 3))
+        self.name, self.ttl_s = name, int(ttl_s)
+        self.key = encode(f"{path}/leader")
 
-    def _renewed_lease(self) -> str:
-        lease = str(self.gateway.call("lease/grant", {"TTL": str(self.ttl_s)})["ID"])
+    def _put_request(self) -> dict[str, str]:
+        """Starts a lease, and returns the request that puts this contender's name on it."""
+        lease = str(self.gateway.call("lease/grant", {"TTL": self.ttl_s})["ID"])
         threading.Thread(target=self._renew, args=(lease,), daemon=True).start()
-        return lease
+        return {"key": self.key, "value": encode(self.name), "lease": lease}
 
     def _renew(self, lease: str) -> None:
         while True:
             time.sleep(self.ttl_s / 3)
-            with contextlib.suppress(GatewayError):
+            with contextlib.suppress(ElectionError):
                 self.gateway.call("lease/keepalive", {"ID": lease})
 
-    def abandon(self) -> None:
-        """Does nothing, because these flawed elections never stop renewing their lease."""
+    def resign(self) -> None:
+        """Deletes the election's key, if it holds this contender's name."""
+        own = {"key": self.key, "target": "VALUE", "value": encode(self.name)}
+        delete = {"request_delete_range": {"key": self.key}}
+        self.gateway.call("kv/txn", {"compare": [own], "success": [delete]})
 
     def close(self) -> None:
-        """Does nothing, because these flawed elections never revoke their lease."""
+        """Closes the connections, and leaves the lease to expire."""
+        self.gateway.close()
 
 
 class UnconditionalPut(_OneKey):
@@ -66,25 +65,14 @@ class UnconditionalPut(_OneKey):
     ever checks again.
     """
 
-    def campaign(self) -> int:
-        """Writes this contender's name to the election key, and waits to read that name back.
-
-        The contender then considers itself leader.
-        """
-        key, lease = self.key, self._renewed_lease()
-        body = {"key": key, "value": to_json(self.name), "lease": lease}
-        self.gateway.call("kv/put", body)
+    def campaign(self) -> Claim:
+        """Writes this contender's name to the election key, and waits to read that name back."""
+        self.gateway.call("kv/put", self._put_request())
         while True:
-            kvs = self.gateway.call("kv/range", {"key": key}).get("kvs", [])
-            if kvs and from_json(kvs[0]["value"]) == self.name:
-                self.token = int(kvs[0]["create_revision"])
-                self.leads = True
-                return self.token
+            kvs = self.gateway.call("kv/range", {"key": self.key}).get("kvs", [])
+            if kvs and decode(kvs[0]["value"]) == self.name:
+                return Claim(int(kvs[0]["create_revision"]))
             time.sleep(0.1)
-
-    def resign(self) -> None:
-        """Stops acting as leader. The key stays, because its lease is still being renewed."""
-        self.leads = False
 
 
 class UnreadRenewal(_OneKey):
@@ -95,58 +83,33 @@ class UnreadRenewal(_OneKey):
     the reply shows the expiry.
     """
 
-    def campaign(self) -> int:
-        """Tries to create the election key until it succeeds, and returns the fencing token."""
-        key, lease = self.key, self._renewed_lease()
-        absent = {"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
-        put = {"request_put": {"key": key, "value": to_json(self.name), "lease": lease}}
-        while True:
-            answer = self.gateway.call("kv/txn", {"compare": [absent], "success": [put]})
-            if answer.get("succeeded"):
-                self.token = int(answer["header"]["revision"])
-                self.leads = True
-                return self.token
+    def campaign(self) -> Claim:
+        """Tries to create the election key until it succeeds."""
+        absent = {"key": self.key, "target": "CREATE", "create_revision": 0}
+        body = {"compare": [absent], "success": [{"request_put": self._put_request()}]}
+        while not (answer := self.gateway.call("kv/txn", body)).get("succeeded"):
             time.sleep(0.1)
-
-    def resign(self) -> None:
-        """Stops acting as leader and deletes the election key."""
-        self.leads = False
-        self.gateway.call("kv/deleterange", {"key": self.key})
+        return Claim(int(answer["header"]["revision"]))
 
 
-def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s: float) -> Any:
-    """Returns a flawed ZooKeeper election that may wait for a znode that is already deleted.
+class IgnoredVanishing(KazooElection):
+    """A flawed ZooKeeper election that may wait for a znode that is already deleted.
 
     Each contender watches the znode just before its own. If that znode disappears between
     `get_children` and `exists`, the watch never fires and the contender waits forever. Once all
     earlier contenders are gone, there is no leader.
     """
-    from electionlab.real.recipes.zookeeper import ZooKeeperElection, _number
 
-    class IgnoredVanishing(ZooKeeperElection):
-        def campaign(self) -> int:
-            self.client.start(timeout=30)
-            self.client.ensure_path(self.path)
-            self._create()
-            while True:
-                names = sorted(self.client.get_children(self.path), key=_number)
-                position = names.index(self._own)
-                if position == 0:
-                    self.token = self.client.exists(f"{self.path}/{self._own}").czxid
-                    self._wins = True
-                    return self.token
-                self._changed.clear()
-                # Sleep to provoke the bug. If the preceding znode is deleted during this sleep, the
-                # watch below never fires. In real code, logging or a busy machine can cause the
-                # same delay.
-                time.sleep(0.5)
-                self.client.exists(f"{self.path}/{names[position - 1]}", watch=self._on_event)
-                self._changed.wait()
-
-    return IgnoredVanishing(endpoints, path, name, session_s)
-
-
-def keys_left(gateway: Gateway, prefix: str) -> list[str]:
-    """Returns the etcd keys that start with ``prefix``."""
-    body = {"key": to_json(prefix), "range_end": to_json(prefix_end(prefix)), "keys_only": True}
-    return [from_json(kv["key"]) for kv in gateway.call("kv/range", body).get("kvs", [])]
+    def _acquire(self) -> None:
+        client, path, changed = self.client, self.lock.path, threading.Event()
+        own = client.create(f"{path}/n_", ephemeral=True, sequence=True, makepath=True)
+        # kazoo's lock only remembers the znode here, so that `resign` deletes it.
+        self.lock.node, self.lock.is_acquired = own.rpartition("/")[2], True
+        while position := (names := sorted(client.get_children(path))).index(self.lock.node):
+            changed.clear()
+            # Sleep to provoke the bug. If the preceding znode is deleted during this sleep, the
+            # watch below never fires. In real code, logging or a busy machine can cause the same
+            # delay.
+            time.sleep(0.5)
+            client.exists(f"{path}/{names[position - 1]}", watch=lambda event: changed.set())
+            changed.wait()

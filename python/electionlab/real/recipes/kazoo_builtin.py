@@ -1,4 +1,4 @@
-"""kazoo's own election recipe, for comparison with `ZooKeeperElection`.
+"""kazoo's own election recipe, for comparison with `electionlab.client.ZooKeeperElection`.
 
 `kazoo.recipe.election.Election` runs a function while it holds a `kazoo.recipe.lock.Lock`. This
 module uses that lock directly. The lock handles the queue of numbered znodes, a lost reply to a
@@ -11,57 +11,55 @@ Source: kazoo 2.11, kazoo.recipe.election and kazoo.recipe.lock.
 
 from __future__ import annotations
 
-import contextlib
+from collections.abc import Sequence
 from typing import Any
 
 from electionlab._util.optional import require
-
-require("kazoo")
-
-from kazoo.exceptions import ConnectionLoss, KazooException, SessionExpiredError
-from kazoo.handlers.threading import KazooTimeoutError
-
-from electionlab.real.recipes.zookeeper import SessionLostError, ZooKeeperElection
+from electionlab.real.harness import zookeeper_auth
+from electionlab.real.recipes import Claim
 
 
-class KazooElection(ZooKeeperElection):
-    """One client that competes for leadership through kazoo's lock.
+class KazooElection:
+    """One contender that competes through kazoo's lock. Its methods raise kazoo's errors."""
 
-    It inherits the session, the kazoo client and `leads` from `ZooKeeperElection`.
-    """
+    def __init__(self, endpoints: Sequence[str], path: str, *, name: str, ttl_s: float) -> None:
+        require("kazoo")
+        from kazoo.client import KazooClient
+        from kazoo.security import CREATOR_ALL_ACL
 
-    _lock: Any = None
+        given = zookeeper_auth.arguments(endpoints)
+        login = [("digest", f"{given['user']}:{given['password']}")] if "user" in given else None
+        self.client: Any = KazooClient(
+            [endpoint.removeprefix("tls://") for endpoint in endpoints], timeout=ttl_s,
+            auth_data=login, default_acl=CREATOR_ALL_ACL if login else None,
+            use_ssl="ca_file" in given, ca=given.get("ca_file"), certfile=given.get("cert_file"),
+            keyfile=given.get("key_file"),
+        )  # fmt: skip
+        self.lock = self.client.Lock(path, name)
+        self._claim = Claim()
+        # A leader is connected when it is elected, so any change of state is a disconnection.
+        self.client.add_listener(lambda state: self._claim.lost.set())
 
-    def campaign(self) -> int:
-        """Waits until this contender holds the lock.
+    def campaign(self) -> Claim:
+        """Waits until this contender holds the lock."""
+        if self.client.client_state == "CLOSED":
+            self.client.start(timeout=30)
+        # The session may have survived a lost connection, and its old lock would block this one.
+        self.resign()
+        self._acquire()
+        self._claim = Claim()
+        self._claim.token = self.client.get(f"{self.lock.path}/{self.lock.node}")[1].czxid
+        return self._claim
 
-        Returns:
-            Its fencing token.
-
-        Raises:
-            SessionLostError: The session ended while waiting.
-        """
-        self._wins = False
-        try:
-            self._start()
-            # If an earlier campaign ended with a lost connection (SUSPENDED), its session may have
-            # survived and may still hold the lock. Release that lock first, because it would block
-            # the new attempt.
-            if self._lock is not None:
-                self._lock.release()
-            self._lock = self.client.Lock(self.path, self.name)
-            self._lock.acquire()
-            stat = self.client.exists(f"{self.path}/{self._lock.node}")
-        except (ConnectionLoss, SessionExpiredError, KazooTimeoutError):
-            raise SessionLostError from None
-        if stat is None:
-            raise SessionLostError
-        self.token = stat.czxid
-        self._wins = True
-        return self.token
+    def _acquire(self) -> None:
+        self.lock.acquire()
 
     def resign(self) -> None:
         """Releases the lock, so that the next contender leads immediately."""
-        self._wins = False
-        with contextlib.suppress(KazooException):
-            self._lock.release()
+        self._claim.lost.set()
+        self.lock.release()
+
+    def close(self) -> None:
+        """Closes the session, which deletes its znode immediately."""
+        self.client.stop()
+        self.client.close()
