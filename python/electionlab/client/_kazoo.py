@@ -8,6 +8,7 @@ znode's name, so it is safe to repeat a create whose reply was lost.
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import logging
 import posixpath
@@ -18,7 +19,7 @@ import ssl
 import struct
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from kazoo import exceptions
@@ -41,6 +42,10 @@ _ENTRY_NAME = re.compile("[0-9a-f]{32}")
 #: The start of a server's first message: its length, the protocol's version, and the session
 #: timeout in ms.
 _CONNECT_REPLY = struct.Struct("!iii")
+#: Two messages, each after its length. The first resumes a session, given its timeout in ms, its id
+#: and its password. The second has the number 1 and the opcode -11, which closes the session.
+_RESUME = struct.Struct("!i12xiqi16s")
+_CLOSE = struct.pack("!iii", 8, 1, -11)
 _REFUSALS = (
     exceptions.NoAuthError,
     exceptions.InvalidACLError,
@@ -114,6 +119,7 @@ class _Session:
         self._ttl_s = ttl_s
         self._on_change = on_change
         self._client: Any = None
+        self._identity: tuple[int, bytes] | None = None
         self._has_failed = self._closed = False
         self._problem: UnavailableError | None = None
         self._news = threading.Condition()
@@ -178,6 +184,7 @@ class _Session:
                 self._news.wait(self.handshake_timeout_s)
             link, problem = self.link, self._problem
         if client.connected and link is not None:
+            self._identity = client.client_id or self._identity
             return client, link
         if link is not None and not link.granted_s and link.fileno() >= 0:
             problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
@@ -227,6 +234,24 @@ class _Session:
         if isinstance(error, exceptions.AuthFailedError | exceptions.SessionClosedRequireSaslError):
             return HandshakeError(f"{where}: the login failed ({name})")
         return UnavailableError(f"{where}: {name}")
+
+    @contextlib.contextmanager
+    def ending(self) -> Iterator[None]:
+        """If kazoo is not connected, asks a server to close the session, and expects no reply.
+
+        Each attempt to reconnect renews the session. So if requests arrive but replies are lost or
+        too slow, the session lives on, although kazoo never gets far enough to send anything else.
+        The connection stays open during the block, or else the server would drop the request.
+        """
+        client, link, settings = self._client, self.link, self.settings
+        with contextlib.ExitStack() as stack:
+            if self._identity and link and not (client and client.connected):
+                (number, password), ttl_ms = self._identity, int(self._ttl_s * 1000)
+                resume = _RESUME.pack(_RESUME.size - 4, ttl_ms, number, len(password), password)
+                with contextlib.suppress(OSError):
+                    other = open_socket(link.endpoint, settings.tls, settings.timeout_s)
+                    stack.enter_context(other).sendall(resume + _CLOSE)
+            yield
 
     def _stop(self) -> None:
         client, link = self._client, self.link
@@ -399,7 +424,8 @@ class _ZooKeeperEntry(Entry):
     def leave(self) -> None:
         # Closing the session would delete the znode too, but kazoo does not retry that.
         if self._may_exist:
-            self._session.call(self._znode, lambda zk: [zk.delete_async(self._znode)])
+            with self._session.ending():
+                self._session.call(self._znode, lambda zk: [zk.delete_async(self._znode)])
 
     def close(self) -> None:
         self._session.close()
