@@ -21,7 +21,7 @@
 #   macos         a syntax check of the C++ code for macOS 13.3, with Apple's availability marks
 #   browser       the debugger and the site (Chromium)
 #   wasm          rebuilds the WebAssembly engine (emscripten)
-#   servers       real etcd, ZooKeeper and hashicorp/raft (etcd, Java, Go)
+#   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only by name:
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
@@ -160,6 +160,7 @@ group_browser() {
 group_servers() {
     setup_servers
     run_pytest -n $((cores + 1)) tests/servers
+    run_pytest -n 2 tests/client_faults  # the two systems side by side; they mostly wait
 }
 
 group_wasm() {

@@ -174,6 +174,14 @@ def a_failed_login_is_never_repeated() -> None:
             raise
 
 
+_DEAF = {"how": "replies", "role": "waiter", "ttls": 3}
+
+
+@bug(4, "disturb", _DEAF, long_ttl=False, systems=("zookeeper",))
+def reconnecting_keeps_an_unwanted_session_alive() -> None:
+    _kazoo._Session.ending = lambda _: contextlib.nullcontext()
+
+
 @bug(5, "no_fault")
 def an_exit_leaves_a_thread() -> None:
     @around("close", _election.Election)

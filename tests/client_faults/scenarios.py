@@ -285,6 +285,9 @@ LOCAL = [
         (partial(disturb, how=how), TTL_S)
         for how in ("silence", "reset", "replies", "delay", "pause", "kill")
     ),
+    # The hardest cases come every time, and not only by chance.
+    (partial(disturb, how="silence", role="leader", ttls=1.5), TTL_S),
+    (partial(disturb, how="replies", role="waiter", ttls=2.5), TTL_S),
 ]
 
 
