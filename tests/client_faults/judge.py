@@ -8,7 +8,8 @@ and from the harness:
 - ``granted``: the proxy saw that ``who`` got a ``lease`` or session.
 - ``fault``: lasts ``until``. It hit ``who``, or the servers if that is None; those count as hit
   until a majority works again. Its ``effect`` is "pause", "kill", "network", "servers", or
-  "removal" of the key with ``token`` by an outsider. It is ``total`` if no request gets through.
+  "removal" of the key with ``token`` by an outsider. It is ``total`` if no request gets through,
+  and has a ``delay_s`` if each message takes that much longer.
 - ``stall``: the machine did not run the harness ``until`` then. It counts as a pause of everybody.
 
 Safety is checked on the order of events. Deadlines are generous, and pauses do not count.
@@ -207,6 +208,9 @@ class _Case:
     def vacancy(self, start: float, stop: float) -> None:
         took_s = self.running_s(start, stop)
         limit_s = AT_ONCE_S if self.at_once(stop) else self.ttl_s + MARGIN_S
+        # A renewal that arrives late keeps its lease that much longer, whatever the client does.
+        during = [e for e in self.all("fault") if e["t"] <= stop and start <= e["until"]]
+        limit_s += max((fault.get("delay_s", 0) for fault in during), default=0)
         filled = bool(self.all("elected", t=stop))
         if filled or took_s > limit_s:  # any other was cut short, and shows nothing
             self.check(4, took_s <= limit_s, f"nobody led for {took_s:.3f} s")

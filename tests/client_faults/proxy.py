@@ -203,9 +203,13 @@ class Proxy:
         try:
             from_server, to_server = await asyncio.open_connection(*server.split(":"))
             connection.ends.append(to_server)
-            requests = self._requests(connection, wire.requests(reader), to_server)
-            replies = self._replies(connection, wire.replies(from_server), writer, member)
-            pumps = [asyncio.create_task(requests), asyncio.create_task(replies)]
+            requests, replies = asyncio.Queue(), asyncio.Queue()
+            pumps = [
+                asyncio.create_task(self._read(wire.requests(reader), requests)),
+                asyncio.create_task(self._read(wire.replies(from_server), replies)),
+                asyncio.create_task(self._requests(connection, requests, to_server)),
+                asyncio.create_task(self._replies(connection, replies, writer, member)),
+            ]
             await asyncio.gather(*pumps)
         except (OSError, asyncio.CancelledError):
             connection.reset()
@@ -223,60 +227,64 @@ class Proxy:
             return trap
         return None
 
-    async def _travel(self, direction: str) -> None:
-        self.affected += bool(self._delay_s) or not self._flows[direction].is_set()
-        if self._delay_s:
-            await asyncio.sleep(self._delay_s)
+    async def _read(self, messages: AsyncIterator[Message], line: asyncio.Queue) -> None:
+        """Notes when each message is due, and the end too, so that a delay keeps their spacing."""
+        with contextlib.suppress(OSError, asyncio.IncompleteReadError):
+            async for message in messages:
+                self.affected += bool(self._delay_s)
+                line.put_nowait((time.monotonic() + self._delay_s, message))
+        line.put_nowait((time.monotonic() + self._delay_s, None))
+
+    @staticmethod
+    async def _next(line: asyncio.Queue) -> Message | None:
+        due_s, message = await line.get()
+        if (early_s := due_s - time.monotonic()) > 0:
+            await asyncio.sleep(early_s)
+        return message
+
+    async def _deliver(
+        self, connection: Connection, direction: str, out: asyncio.StreamWriter, data: bytes | None
+    ) -> None:
+        """Passes on data, or for None the end of the connection."""
+        self.affected += not self._flows[direction].is_set()
         await self._flows[direction].wait()
+        if connection.silent or out.is_closing():
+            return
+        if data is None:
+            out.close()
+        else:
+            out.write(data)
 
     async def _requests(
-        self, connection: Connection, requests: AsyncIterator[Message], out: asyncio.StreamWriter
+        self, connection: Connection, line: asyncio.Queue, out: asyncio.StreamWriter
     ) -> None:
-        with contextlib.suppress(OSError, asyncio.IncompleteReadError):
-            async for request in requests:
-                trap = None if connection.silent else self._catch(request)
-                if trap and trap.how == "hold":
-                    trap.sprung_s = time.monotonic()
-                    await trap.release.wait()
-                if trap and (trap.after or trap.how == "hold"):
-                    connection.awaited = (request.number, trap)
-                elif trap:
-                    connection.lose(trap)
-                await self._travel("requests")
-                if not connection.silent and not out.is_closing():
-                    out.write(request.data)
-                    if trap and trap.how == "hold":
-                        # A server drops a request if it sees that the client has hung up.
-                        await trap.answered.wait()
-        await self._hang_up(connection, "requests", out)
+        while request := await self._next(line):
+            trap = None if connection.silent else self._catch(request)
+            if trap and trap.how == "hold":
+                trap.sprung_s = time.monotonic()
+                await trap.release.wait()
+            if trap and (trap.after or trap.how == "hold"):
+                connection.awaited = (request.number, trap)
+            elif trap:
+                connection.lose(trap)
+            await self._deliver(connection, "requests", out, request.data)
+            if trap and trap.how == "hold":
+                await trap.answered.wait()  # a server drops a request whose client has hung up
+        await self._deliver(connection, "requests", out, None)
 
     async def _replies(
-        self,
-        connection: Connection,
-        replies: AsyncIterator[Message],
-        out: asyncio.StreamWriter,
-        member: int,
+        self, connection: Connection, line: asyncio.Queue, out: asyncio.StreamWriter, member: int
     ) -> None:
-        with contextlib.suppress(OSError, asyncio.IncompleteReadError):
-            async for reply in replies:
-                if reply.lease:
-                    self.member_of[reply.lease] = member
-                    self._granted(reply.lease, reply.password)
-                if connection.awaited and connection.awaited[0] == reply.number:
-                    (_, trap), connection.awaited = connection.awaited, None
-                    trap.answered.set()
-                    if trap.after:
-                        connection.lose(trap)
-                elif reply.label and not connection.silent and (trap := self._catch(reply)):
+        while reply := await self._next(line):
+            if reply.lease:
+                self.member_of[reply.lease] = member
+                self._granted(reply.lease, reply.password)
+            if connection.awaited and connection.awaited[0] == reply.number:
+                (_, trap), connection.awaited = connection.awaited, None
+                trap.answered.set()
+                if trap.after:
                     connection.lose(trap)
-                await self._travel("replies")
-                if not connection.silent and not out.is_closing():
-                    out.write(reply.data)
-        await self._hang_up(connection, "replies", out)
-
-    async def _hang_up(
-        self, connection: Connection, direction: str, out: asyncio.StreamWriter
-    ) -> None:
-        await self._flows[direction].wait()
-        if not connection.silent:
-            out.close()
+            elif reply.label and not connection.silent and (trap := self._catch(reply)):
+                connection.lose(trap)
+            await self._deliver(connection, "replies", out, reply.data)
+        await self._deliver(connection, "replies", out, None)

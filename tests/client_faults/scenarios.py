@@ -258,7 +258,8 @@ async def disturb(
             elif how == "pause":
                 victim.process.signal(signal.SIGSTOP)
             elif how == "delay":
-                victim.proxy.delay(trial.ttl_s * trial.random.uniform(0.02, 0.4))
+                fault["delay_s"] = trial.ttl_s * trial.random.uniform(0.02, 0.4)
+                victim.proxy.delay(fault["delay_s"])
             else:
                 victim.proxy.cut(how)
             if victim is waiter:
