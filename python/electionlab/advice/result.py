@@ -23,7 +23,7 @@ _CAUSES = {
     "network": "packet loss and latency",
     "disk": "slow fsyncs",
     "pause": "process pauses",
-    "api": "outages of the API server",
+    "api": "outages of {service}",
 }
 
 
@@ -46,7 +46,7 @@ class Row:
     Each estimate has a ``value``, and an interval from ``low`` to ``high``.
 
     Attributes:
-        setting: The settings by name, with times in ms.
+        setting: The settings by name, with times in ms, except for ``ttl_s``.
         config: The settings as you write them in the system's flags or configuration file.
         failover_median_ms: The median time from a crash of the leader to the next leader.
         failover_p99_ms: The 99th percentile of that time.
@@ -80,10 +80,6 @@ def _fastest(rows: list[Row]) -> Row | None:
     best = min((row.failover_median_ms.value for row in rows), default=0)
     close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
     return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
-
-
-def _main_cause(row: Row) -> str:
-    return _CAUSES[max(row.needless_by_cause, key=row.needless_by_cause.__getitem__)]
 
 
 @explained
@@ -128,6 +124,10 @@ class Advice:
         """
         return _fastest(self._stable)
 
+    def _main_cause(self, row: Row) -> str:
+        cause = max(row.needless_by_cause, key=row.needless_by_cause.__getitem__)
+        return _CAUSES[cause].format(service=SYSTEMS[self.system].service)
+
     def label(self, row: Row) -> str:
         """Returns the values of a row's settings as a short label, such as "100/1000"."""
         return "/".join(SYSTEMS[self.system].values(row.setting))
@@ -146,7 +146,8 @@ class Advice:
                 return f"No setting is recommended. {self.label(best)} {best.objection}."
             return (
                 f"None of these settings stays {goal}. Even {self.label(best)} has up to "
-                f"{rate(best.needless_per_month.high)}, so reduce the {_main_cause(best)} first."
+                f"{rate(best.needless_per_month.high)}, so reduce the {self._main_cause(best)} "
+                "first."
             )
         median = best.failover_median_ms.value
         parts = [
@@ -158,7 +159,7 @@ class Advice:
             if (most := rival.needless_per_month.high) > limit:
                 parts.append(
                     f"The faster setting {self.label(rival)} risks up to {rate(most)} a month, "
-                    f"mostly from {_main_cause(rival)}."
+                    f"mostly from {self._main_cause(rival)}."
                 )
             elif rival.objection:
                 parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")

@@ -15,6 +15,7 @@ from electionlab.advice.conditions import Conditions, Stalls, Time, place_member
 from electionlab.advice.costs import Costs
 from electionlab.advice.formatting import duration
 from electionlab.advice.prometheus import read_metrics
+from electionlab.advice.renewals import RenewalCosts
 from electionlab.advice.result import Advice, Row
 from electionlab.advice.systems import SYSTEMS, System
 from electionlab.delays import DelayLike
@@ -41,7 +42,8 @@ def advise(
     A time can be a number, a (min, max) pair, percentiles such as ``{50: 8, 99: 60}`` or a `Delay`.
 
     Args:
-        system: One of etcd, consul, nomad, vault, zookeeper and kubernetes.
+        system: One of etcd, consul, nomad, vault, zookeeper and kubernetes. For the TTL of
+            `electionlab.client`, etcd-client or zookeeper-client.
         members: The number of voting members or replicas. By default 3, or one per region.
         round_trip_ms: One time for all links (1 ms by default), or times between regions, given as
             ``{"east/west": 70}``, as a matrix, or as a list for A/B, A/C and B/C.
@@ -52,7 +54,8 @@ def advise(
         metrics: Prometheus pages, as paths or texts. Other arguments take precedence over them.
         pause_ms: How long a process freezes, for example to collect garbage.
         pauses_per_hour: How often each member freezes. Use 0 if you know that it never does.
-        api_outage: How the Kubernetes API server fails: silent, refusing or slow.
+        api_outage: How the API server fails: silent, refusing or slow. For a client, the API
+            server is etcd or ZooKeeper.
         api_outage_ms: How long an outage of the API server lasts.
         api_outages_per_hour: How often the API server has an outage.
         api_slow_ms: The time that a slow API server adds to each request.
@@ -110,8 +113,12 @@ def _outages(
     if kind not in _OUTAGES:
         raise no_such("api_outage", kind, _OUTAGES)
     outages = _stalls("api_outage", length, per_hour)
-    if outages and system != "kubernetes":
-        raise ValueError(f"api_outage_ms={length!r}: applies only to kubernetes, not to {system}")
+    if outages and not SYSTEMS[system].service:
+        raise ValueError(
+            f"api_outage_ms={length!r}: applies only to kubernetes and the clients, not to {system}"
+        )
+    if kind == "slow" and SYSTEMS[system].family == "client":
+        raise ValueError(f"api_outage='slow': must be silent or refusing for {system}")
     if kind != "silent" and length is None:
         raise ValueError(f"api_outage={kind!r}: needs api_outage_ms and api_outages_per_hour")
     if (kind == "slow") != bool(slow_ms):
@@ -125,12 +132,17 @@ def _conditions(
     given: dict[str, Any],
 ) -> tuple[Conditions, str]:  # fmt: skip
     members, trips, places = place_members(given["round_trip_ms"], members, regions)
-    if system.family != "kubernetes" and members < 3:
+    if not system.service and members < 3:
         raise ValueError(f"members={members}: must be at least 3 to survive the leader's crash")
-    if system.family == "kubernetes" and len(set(trips.values())) > 1:
+    if system.service and len(set(trips.values())) > 1:
         raise ValueError(
-            f"round_trip_ms={given['round_trip_ms']!r}: must be one time for kubernetes, the round "
-            "trip to the API server"
+            f"round_trip_ms={given['round_trip_ms']!r}: must be one time, the round trip to "
+            f"{system.service}"
+        )
+    if system.family == "client" and loss:
+        raise ValueError(
+            f"loss_probability={loss!r}: must be 0 for a client; give the percentiles of "
+            "round_trip_ms instead, which include the retransmissions"
         )
     fsync = Time("fsync_ms", given["fsync_ms"])
     for name, time in (("fsync_ms", fsync), *(("round_trip_ms", trip) for trip in trips.values())):
@@ -140,7 +152,7 @@ def _conditions(
     # Limit the write rate to the number of fsyncs that the disk can complete per second. Extra
     # writes cause no extra fsyncs, because queued writes share one fsync.
     writes = min(writes, 1000 / max(float(fsync.delay.sample_ms(10_000).mean()), 1e-3))
-    if system.family in ("etcd", "kubernetes") and writes:
+    if system.family in ("etcd", "kubernetes", "client") and writes:
         stalls = [Stalls("disk", fsync, 3600 * writes), *stalls]
     return Conditions(
         members=members, round_trips=trips, loss=_number("loss_probability", loss, 0.3),
@@ -166,13 +178,21 @@ def _rows(
     # shortest timeout.
     if cautious and system.family != "hashicorp":
         shortest = system.model(conditions.members, *system.default.values()).leader_timeout_ms
+
+    def costs(model: Any) -> Costs | RenewalCosts:
+        if system.family == "client":
+            return RenewalCosts(model, conditions, trials, seed)
+        return Costs(system.family, model, conditions, trials, seed)
+
     return tuple(
-        _row(system, setting, Costs(system.family, model, conditions, trials, seed), shortest)
+        _row(system, setting, costs(model), shortest)
         for setting, model in zip(settings, models, strict=True)
     )
 
 
-def _row(system: System, setting: dict[str, int], costs: Costs, shortest_ms: float) -> Row:
+def _row(
+    system: System, setting: dict[str, int], costs: Costs | RenewalCosts, shortest_ms: float
+) -> Row:
     # A run without a new leader is the slowest of all.
     failovers = np.nan_to_num(costs.failovers_ms(), nan=np.inf)
     messages, network = costs.of_network()
@@ -190,7 +210,9 @@ def _row(system: System, setting: dict[str, int], costs: Costs, shortest_ms: flo
         needless_by_cause={cause: rate.lognormal.value for cause, rate in rates.items()},
         needless_with_heavy_tails=sum(rate.heavy for rate in rates.values()),
         messages_per_minute=messages,
-        writes_per_minute=costs.lease_writes() if system.family == "kubernetes" else None,
+        writes_per_minute=costs.lease_writes()
+        if isinstance(costs, Costs) and system.service
+        else None,
         objection=_UNPROVEN
         if costs.model.leader_timeout_ms < shortest_ms
         else costs.model.objection,
@@ -205,14 +227,15 @@ def _assumptions(system: System, conditions: Conditions) -> list[str]:
             "in bursts. TCP resends a packet after 200 ms plus the round trip, and then backs off."
         )
     pauses = "No process ever freezes. Real ones do, so give their pauses if you know them."
-    outages = "The API server never fails." if system.family == "kubernetes" else ""
+    service = system.service.replace("the ", "The ")
+    outages = f"{service} never fails." if service else ""
     for stalls in conditions.stalls:
         often = f"for {stalls.length}, at a rate of {stalls.per_hour:g} an hour."
         if stalls.kind == "pause":
             pauses = f"Each member freezes {often}"
         elif stalls.kind in _OUTAGES:
             by = f" by {duration(stalls.slow_ms)}" if stalls.slow_ms else ""
-            outages = f"The API server is {stalls.kind}{by} {often}"
+            outages = f"{service} is {stalls.kind}{by} {often}"
     return [
         loss,
         f"An fsync takes {conditions.fsync}, and there are "

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from electionlab._util.validation import no_such, whole_number
+from electionlab.client._election import SAFETY_MARGIN
 from electionlab.protocols.catalog import Protocol
 from electionlab.protocols.presets import presets
 
@@ -34,18 +35,58 @@ class Model:
     objection: str = ""
 
 
+@dataclasses.dataclass(frozen=True)
+class Renewals:
+    """When a leader of `electionlab.client` renews its lease, and when it gives up.
+
+    Attributes:
+        ttl_ms: The TTL of the lease, or the session timeout.
+        interval_ms: The time between two renewals.
+        leader_timeout_ms: How long after a successful renewal the leader gives up.
+        requests: The number of requests in one renewal.
+        scan_ms: How often the servers look for expired leases.
+        objection: Always empty, because every TTL is safe.
+    """
+
+    ttl_ms: float
+    interval_ms: float
+    leader_timeout_ms: float
+    requests: int
+    scan_ms: float
+    objection: str = ""
+
+    @property
+    def request_timeout_ms(self) -> float:
+        """How long the client waits for one reply."""
+        return min(5000, self.ttl_ms / 4)
+
+    def attempts_ms(self, failure_ms: float) -> list[float]:
+        """Returns when the leader tries to renew in time, if each attempt takes this long to fail.
+
+        The times count from the last successful renewal.
+        """
+        times = [self.interval_ms]
+        while True:
+            # The client's pauses double, and its jitter shortens them by a quarter on average.
+            pause_ms = 0.75 * min(1000, self.request_timeout_ms / 2, 10 * 2 ** len(times))
+            if times[-1] + failure_ms + pause_ms >= self.leader_timeout_ms:
+                return times
+            times.append(times[-1] + failure_ms + pause_ms)
+
+
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class System:
     """A real product, such as etcd, with its timeout settings and the way to simulate them.
 
     Attributes:
         title: The product's name.
-        family: "etcd", "hashicorp", "zookeeper" or "kubernetes".
-        default: Its default settings, with times in ms.
+        family: "etcd", "hashicorp", "zookeeper", "kubernetes" or "client".
+        default: Its default settings, with times in ms unless the name ends in "_s".
         choices: Sensible values for these settings, from the shortest timeout to the longest.
         template: A format string that writes the settings as flags or configuration.
-        model: Creates the model from the number of members and the settings.
+        model: Creates the `Model` or the `Renewals` from the number of members and the settings.
         caveats: What the operator should know about the model.
+        service: The servers that hold the members' lease, or "" if the members vote.
     """
 
     title: str
@@ -53,8 +94,9 @@ class System:
     default: dict[str, int]
     choices: tuple[tuple[int, ...], ...]
     template: str
-    model: Callable[..., Model]
+    model: Callable[..., Any]
     caveats: tuple[str, ...]
+    service: str = ""
 
     def complete(self, setting: Any) -> dict[str, int]:
         """Validates the given settings, and adds the default for each setting that is missing."""
@@ -125,6 +167,34 @@ def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
     return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)
 
 
+def _etcd_client(members: int, ttl_s: int) -> Renewals:
+    ttl = 1000 * whole_number("ttl_s", ttl_s, 2, 600)
+    return Renewals(ttl, ttl / 3, (1 - SAFETY_MARGIN) * ttl, requests=2, scan_ms=500)
+
+
+def _zookeeper_client(members: int, ttl_s: int) -> Renewals:
+    ttl = 1000 * whole_number("ttl_s", ttl_s, 4, 600)
+    # The client counts from the renewal before the last, which is one interval older.
+    return Renewals(ttl, ttl / 4, (1 - SAFETY_MARGIN) * ttl - ttl / 4, requests=1, scan_ms=2000)
+
+
+def _client(server: str, model: Callable[..., Renewals], ttls: list[int], caveat: str) -> System:
+    return System(
+        title=f"electionlab.client on {server}",
+        family="client",
+        default={"ttl_s": 10},
+        choices=tuple((ttl,) for ttl in ttls),
+        template="ttl_s={}",
+        model=model,
+        service=server,
+        caveats=(
+            f"Members are the copies of your service. Round trips and fsyncs are {server}'s, and "
+            "a slow fsync delays every renewal. Messages are those of the renewals.",
+            caveat,
+        ),
+    )
+
+
 def _hashicorp_product(title: str, block: str, name: str, default: int) -> System:
     return System(
         title=title,
@@ -185,10 +255,20 @@ SYSTEMS = {
         template="--leader-elect-lease-duration={} --leader-elect-renew-deadline={} "
         "--leader-elect-retry-period={}",
         model=_kubernetes,
+        service="the API server",
         caveats=(
             "Round trips and fsyncs are the API server's. A request times out after half of "
             "renewDeadline, but not before 1 s. A request that meets a silent server is never "
             "answered.",
         ),
+    ),
+    "etcd-client": _client(
+        "etcd", _etcd_client, [2, 3, 5, 10, 15, 20, 30, 60],
+        "etcd grants the TTL, which needs at least 1.5 of its election timeouts.",
+    ),
+    "zookeeper-client": _client(
+        "ZooKeeper", _zookeeper_client, [4, 6, 10, 15, 20, 30, 40],
+        "tickTime is 2000, so ZooKeeper grants 4 to 40 s. A session on a follower can last up to "
+        "half a tick longer than this table assumes.",
     ),
 }  # fmt: skip

@@ -77,6 +77,7 @@ def advise(
       electionlab advise etcd --members 5 --round-trip 12/70/140 --loss 1% --fsync p50=8,p99=60
       electionlab advise consul --pause p50=50ms,p99=600ms --pauses-per-hour 2
       electionlab advise kubernetes --api-outage 5s:30s --api-outages-per-hour 0.01
+      electionlab advise etcd-client --pause p50=200ms,p99=3s --pauses-per-hour 1
     """  # noqa: D301
     check_output_files(plot=plot, csv=csv)
     if system not in SYSTEMS:

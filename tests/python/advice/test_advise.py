@@ -47,6 +47,8 @@ def command(line: str, **options: Any) -> Any:
         ("vault", (9.5, 11), 3520, 'storage "raft" { performance_multiplier = 5 }'),
         ("zookeeper", (9.5, 10.2), 240, "tickTime=2000\nsyncLimit=5\ninitLimit=10"),
         ("kubernetes", (15, 18), 135, "--leader-elect-lease-duration=15s --leader-elect-renew-"),
+        ("etcd-client", (8.3, 8.9), 216, "ttl_s=10"),
+        ("zookeeper-client", (9.5, 10), 144, "ttl_s=10"),
     ],
 )
 def test_default_settings_give_the_expected_failover_and_traffic(
@@ -119,6 +121,35 @@ def test_api_server_outages_depose_the_expected_share_of_leaders(
     )  # fmt: skip
     assert row.needless_by_cause["api"] == pytest.approx(share, abs=0.1)
     assert row.writes_per_minute.value == pytest.approx(30, rel=0.01)
+
+
+@pytest.mark.parametrize(
+    ("system", "stall", "length_ms", "share"),
+    [
+        ("etcd-client", "pause", 5600, 0),  # it renews after 3.3 s, and gives up after 9 s
+        ("etcd-client", "pause", 7333, 0.5),
+        ("etcd-client", "pause", 9000, 1),
+        ("etcd-client", "silent", 6700, 0.5),  # the third and last attempt leaves after 8.4 s
+        ("zookeeper-client", "pause", 3900, 0),  # it renews after 2.5 s, and gives up after 6.5 s
+        ("zookeeper-client", "pause", 5250, 0.5),
+        ("zookeeper-client", "silent", 3750, 0.5),  # the second and last attempt leaves after 5 s
+        ("zookeeper-client", "refusing", 3000, 0),
+        ("zookeeper-client", "refusing", 6500, 1),
+    ],
+)
+def test_stalls_depose_the_expected_share_of_the_clients_leaders(
+    system: str, stall: str, length_ms: int, share: float
+) -> None:
+    given = {"api_outage": stall, "api_outage_ms": length_ms, "api_outages_per_hour": 1 / 720}
+    if stall == "pause":
+        given = {"pause_ms": length_ms, "pauses_per_hour": 1 / 720}
+    assert default_row(system, **given).needless_per_month.value == pytest.approx(share, abs=0.02)
+
+
+def test_a_client_whose_requests_all_time_out_gets_no_short_ttl() -> None:
+    assert "ttl_s=5\n" in command("etcd-client --round-trip 1s --pauses-per-hour 0").output
+    assert "ttl_s=2\n" in command("etcd-client --pauses-per-hour 0").output
+    assert "ttl_s=10\n" in command("etcd-client").output
 
 
 def test_the_recommendation_is_the_fastest_setting_that_survives_the_pauses() -> None:
@@ -214,6 +245,10 @@ def test_consul_metrics_are_read_from_standard_input() -> None:
         ({"settings": [{"election-timeout": 400}]}, "election-timeout=400.*500"),
         ({"settings": [{"tickTime": 1}]}, "tickTime.*heartbeat-interval"),
         ({"system": "kubernetes", "settings": [{"leaseDuration": 15}]}, "must be in ms"),
+        ({"system": "etcd-client", "settings": [{"ttl_s": 10_000}]}, "ttl_s=10000.*2 to 600"),
+        ({"system": "etcd-client", "loss_probability": 0.01}, "must be 0 for a client"),
+        ({"system": "etcd-client", "round_trip_ms": [1, 2, 3]}, "the round trip to etcd"),
+        ({"system": "etcd-client", "metrics": PAGES}, "only the pages of etcd"),
     ],
 )
 def test_bad_input_is_explained(given: Any, message: str) -> None:
