@@ -15,6 +15,7 @@ The package itself exports the protocols, `Cluster` and its settings, and the fu
 - `protocols`: the catalog; `types`: what methods return or raise
 - `sweeps`, `experiments`, `checker`, `studies`: the settings and results of measurements and checks
 - `plot`: figures; `real`: real servers
+- `client`: a leader among the copies of your service, through etcd or ZooKeeper
 - `classroom`, `exercises`, `museum`: material for teaching
 
 A module is imported when one of its names is first used.

@@ -1,0 +1,217 @@
+"""Runs the code of the guide "A leader for my service", as the page prints it, on real servers."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import queue
+import re
+import signal
+import subprocess
+import sys
+import types
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab.client import EtcdElection
+from tests.servers.helpers import single_etcd
+from tests.support import ROOT
+from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
+
+PAGE = (ROOT / "docs/guides/leader_for_my_service.md").read_text(encoding="utf-8")
+BLOCKS = re.findall(r"^```(?:py|sh)\b[^\n]*\n(.*?)^```$", PAGE, re.M | re.S)
+PATH = "/jobs/backup"
+
+
+def block(text: str, endpoint: str = "") -> str:
+    """The one block of the page that contains this text, with the address of the test's server."""
+    [code] = [code for code in BLOCKS if text in code]
+    return re.sub(r"127\.0\.0\.1:\d+", endpoint, code)
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[str]:
+    with single_etcd() as cluster:
+        yield cluster.endpoints[0]
+
+
+@pytest.fixture
+def etcd(server: str) -> str:
+    """The address of an etcd without the keys that killed copies have left."""
+    subprocess.run(["etcdctl", "--endpoints", server, "del", "--prefix", "/"], check=True)
+    return server
+
+
+class Terminals:
+    """Three copies of service.py."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.copies: dict[str, subprocess.Popen[bytes]] = {}
+
+    def output(self, name: str) -> str:
+        return (self.folder / name).read_text(encoding="utf-8")
+
+    def wait_for(self, name: str, pattern: str) -> None:
+        wait_until(lambda: re.search(pattern, self.output(name), re.S), f"{name} logs {pattern!r}")
+
+    def leader(self, after: tuple[int, str] = (0, "")) -> tuple[int, str]:
+        """Waits until another copy leads with a higher token, and returns its token and name."""
+
+        def newest() -> tuple[int, str] | None:
+            found = [
+                (int(token), name)
+                for name in self.copies
+                for token in re.findall(r"started leading with token (\d+)\n", self.output(name))
+            ]
+            return max((f for f in found if f[0] > after[0] and f[1] != after[1]), default=None)
+
+        return wait_until(newest, f"another copy leads after {after}")
+
+
+@contextlib.contextmanager
+def three_terminals(folder: Path, code: str) -> Iterator[Terminals]:
+    (folder / "service.py").write_text(code, encoding="utf-8")
+    terminals = Terminals(folder)
+    with contextlib.ExitStack() as stack, ctrl_c_raises():
+        for name in "abc":
+            with (folder / name).open("wb") as log:
+                copy = subprocess.Popen([sys.executable, folder / "service.py", name], stderr=log)
+            terminals.copies[name] = stack.enter_context(copy)
+            stack.callback(copy.kill)
+        for name in "abc":
+            terminals.wait_for(name, "is waiting")
+        yield terminals
+
+
+def stop(terminals: Terminals, leader: tuple[int, str], how: signal.Signals) -> None:
+    copy = terminals.copies[leader[1]]
+    copy.send_signal(how)
+    assert copy.wait(DEADLINE_S) == 0
+    assert "stopped leading (resigned)" in terminals.output(leader[1])
+    assert "Traceback" not in terminals.output(leader[1])
+
+
+def test_the_service_hands_over_after_a_deletion_ctrl_c_and_kill(etcd: str, tmp_path: Path) -> None:
+    # No lease expires during this test, so each handover is due to what the reader did.
+    code = block("signal.signal", etcd).replace("ttl_s=10", "ttl_s=600")
+    with three_terminals(tmp_path, code) as terminals:
+        first = terminals.leader()
+        terminals.wait_for(first[1], f"working with token {first[0]}")
+        environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd}
+        subprocess.run(["sh", "-c", block("etcdctl del")], env=environment, check=True)
+        terminals.wait_for(first[1], r"stopped leading \(deleted\).*is waiting")
+        second = terminals.leader(after=first)
+        terminals.wait_for(second[1], "working")
+        stop(terminals, second, signal.SIGINT)
+        third = terminals.leader(after=second)
+        terminals.wait_for(third[1], f"working with token {third[0]}")
+        stop(terminals, third, signal.SIGTERM)
+        terminals.leader(after=third)
+
+
+def test_the_service_hands_over_after_a_pause_and_a_crash(etcd: str, tmp_path: Path) -> None:
+    code = block("signal.signal", etcd).replace("ttl_s=10", "ttl_s=1")
+    with three_terminals(tmp_path, code) as terminals:
+        first = terminals.leader()
+        terminals.copies[first[1]].send_signal(signal.SIGSTOP)
+        second = terminals.leader(after=first)
+        terminals.copies[first[1]].send_signal(signal.SIGCONT)
+        terminals.wait_for(first[1], r"stopped leading \(expired\).*is waiting")
+        terminals.copies[second[1]].kill()
+        terminals.leader(after=second)
+
+
+def test_one_changed_line_moves_the_service_to_zookeeper(tmp_path: Path) -> None:
+    with el.real.ZooKeeperEnsemble(1, partitions=False) as ensemble:
+        line = block("ZooKeeperElection", ensemble.endpoints[0]).replace("ttl_s=10", "ttl_s=40")
+        code, changed = re.subn("election = .*\n", line, block("signal.signal"))
+        assert changed == 1
+        with three_terminals(tmp_path, code) as terminals:
+            first = terminals.leader()
+            terminals.wait_for(first[1], "working")
+            stop(terminals, first, signal.SIGINT)
+            terminals.leader(after=first)
+
+
+def test_the_first_loop_works_with_its_token_and_resigns_if_a_step_fails(etcd: str) -> None:
+    with EtcdElection(etcd, PATH) as onlooker:
+
+        def do_one_step(fencing_token: int) -> None:
+            assert onlooker.leader() == ("host-a", fencing_token)
+            raise ZeroDivisionError
+
+        with pytest.raises(ZeroDivisionError):
+            exec(block("host-a", etcd), {"do_one_step": do_one_step})
+        assert onlooker.leader() is None
+
+
+def test_each_leader_continues_from_the_guarded_write_of_the_last(etcd: str) -> None:
+    with EtcdElection(etcd, PATH) as election:
+        for _ in range(2):
+            exec(block("leadership.put"), {"election": election})
+        assert election.get("/progress/backup") == b"2"
+
+
+def test_the_observer_prints_each_change(etcd: str) -> None:
+    lines: queue.Queue[str] = queue.Queue()
+    with ThreadPoolExecutor() as pool, EtcdElection(etcd, PATH) as observer:
+        names = {"election": observer, "print": lambda *words: lines.put(" ".join(words))}
+        running = pool.submit(exec, block("observe()"), names)
+        assert lines.get(timeout=DEADLINE_S) == "nobody leads"
+        with EtcdElection(etcd, PATH, name="a") as election, election.lead():
+            assert lines.get(timeout=DEADLINE_S) == "a leads"
+        assert lines.get(timeout=DEADLINE_S) == "nobody leads"
+    running.result()
+
+
+def test_the_callbacks_start_and_stop_the_scheduler_in_turn(etcd: str) -> None:
+    calls: queue.Queue[Any] = queue.Queue()
+    scheduler = types.SimpleNamespace(start=calls.put, stop=lambda: calls.put("stop"))
+    names: dict[str, Any] = {"EtcdElection": EtcdElection, "scheduler": scheduler}
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(exec, block("on_started_leading", etcd), names)
+        try:
+            token = calls.get(timeout=DEADLINE_S)
+            environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd}
+            subprocess.run(["sh", "-c", block("etcdctl del")], env=environment, check=True)
+            assert calls.get(timeout=DEADLINE_S) == "stop"
+            assert calls.get(timeout=DEADLINE_S) > token
+        finally:
+            names["election"].close()
+    assert calls.get_nowait() == "stop"
+    assert isinstance(running.exception(), el.client.ClosedError)
+
+
+def test_a_cancelled_task_leaves_the_queue_whether_it_waits_or_leads(etcd: str) -> None:
+    def keys() -> int:
+        command = ["etcdctl", "--endpoints", etcd, "get", "--prefix", "--keys-only", PATH]
+        return len(subprocess.run(command, capture_output=True, check=True).stdout.split())
+
+    async def main(first: EtcdElection, second: EtcdElection) -> None:
+        tokens: asyncio.Queue[int] = asyncio.Queue()
+        names: dict[str, Any] = {"do_one_step": lambda fencing_token: tokens.put(fencing_token)}
+        exec(block("asyncio"), names)
+        leader = asyncio.create_task(names["serve"](first))
+        token = await asyncio.wait_for(tokens.get(), DEADLINE_S)
+        assert first.leader() == (first.name, token)
+        waiter = asyncio.create_task(names["serve"](second))
+        await asyncio.to_thread(wait_until, lambda: keys() == 2, "the second task has joined")
+        for task, left in ((waiter, 1), (leader, 0)):
+            task.cancel()
+            await asyncio.wait([task], timeout=DEADLINE_S)
+            assert task.cancelled()
+            assert keys() == left
+
+    async def closing_afterwards() -> None:
+        # Otherwise a failure would leave a thread for which asyncio.run waits forever.
+        with EtcdElection(etcd, PATH, ttl_s=600) as one, EtcdElection(etcd, PATH, ttl_s=600) as two:
+            await main(one, two)
+
+    asyncio.run(closing_afterwards())
