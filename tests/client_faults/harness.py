@@ -256,18 +256,19 @@ class Trial:
         finally:
             event["until"] = time.monotonic()
 
-    async def join(self, writes: bool = True) -> Contender:
-        """Adds a contender, which has not connected yet."""
+    async def join(self, writes: bool = True, proxied: bool = True) -> Contender:
+        """Adds a contender, which has not connected yet. Only a benchmark bypasses the proxy."""
         process = await self.run.process()
         contender = Contender(self, f"{chr(97 + len(self.contenders))}{self.number}", process)
         self.contenders.append(contender)
         await contender.proxy.listen(self.run.servers.endpoints)
+        endpoints = (contender.proxy if proxied else self.run.servers).endpoints
         await contender.call(
             "open",
             client=self.client,
             bug=self.bug,
             data_key=contender.data_key,
-            endpoints=self.random.sample(contender.proxy.endpoints, 3),
+            endpoints=self.random.sample(endpoints, 3),
             path=self.path,
             name=contender.name,
             ttl_s=self.ttl_s,
