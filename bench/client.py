@@ -41,7 +41,7 @@ ETCDCTL_TTL_S = 60
 #: How long a cut, a delay or a pause lasts, in TTLs of the client that it hits.
 LENGTH = 1.5
 DELAY_S = 2
-#: An election is watched for its TTL and this much longer after the fault has ended.
+#: By default, an election is watched for its TTL and this much longer after the fault has ended.
 WATCH_S = 15
 
 
@@ -151,8 +151,13 @@ async def lose_resignation(trial: Trial, leader: Contender, _: Contender, how: s
 
 async def remove(trial: Trial, leader: Contender, _: Contender, how: str, what: str) -> None:
     """An operator deletes the leader's key or ends its lease."""
-    if not await asyncio.to_thread(getattr(trial.run.servers, how), leader.key[what]):
-        raise GaveUpError(f"the servers did not {how} the {what}")
+    key = leader.key
+    # To close a session is to take it over first, and a client that reconnects takes it back.
+    for _attempt in range(5):
+        with contextlib.suppress(OSError):
+            if await asyncio.to_thread(getattr(trial.run.servers, how), key[what]):
+                break
+    await trial.until(lambda: leader.key != key, "the key is gone")
 
 
 async def compact(trial: Trial, leader: Contender, waiter: Contender) -> None:
@@ -286,7 +291,10 @@ class Case:
         self.outcome.add_done_callback(lambda _: self.ready.set())
 
     async def _play(self, runs: Runs, client: Client) -> Outcome | str:
-        trial = await play(runs, client, self._scenario)
+        try:
+            trial = await play(runs, client, self._scenario)
+        except OSError as error:
+            return self._seen or repr(error)
         return self._seen or trial.gave_up
 
     async def _scenario(self, trial: Trial) -> None:
@@ -316,7 +324,12 @@ async def inject(cases: Collection[Case], gap_s: float) -> None:
 
 async def local_faults(runs: Runs) -> Rows:
     """Plays the faults that concern one election side by side."""
-    cases = {(name, c): Case(runs, c, fault) for name, fault in FAULTS.items() for c in CLIENTS}
+    cases = {
+        # A fault that outlasts the TTL has shown most of its effects when it ends.
+        (name, c): Case(runs, c, fault, TTL_S + WATCH_S if fault in (cut, delay, pause) else 0)
+        for name, fault in FAULTS.items()
+        for c in CLIENTS
+    }
     await inject(cases.values(), gap_s=0.25)
     return {row: await case.outcome for row, case in cases.items()}
 
