@@ -216,7 +216,12 @@ class _Campaign:
         self._finished = threading.Event()
         self._callbacks: list[threading.Thread] = []
         self._thread = self._new_thread("campaign", self._run)
-        self._thread.start()
+        try:
+            self._thread.start()
+        except BaseException:
+            # After Ctrl-C the thread may be running, but nobody would ever stop it.
+            self.withdraw()
+            raise
 
     def _new_thread(self, name: str, target: Callable[[], None]) -> threading.Thread:
         # A daemon thread cannot keep a process alive, and leading, after its main thread has died.
@@ -727,6 +732,8 @@ class Election(abc.ABC):
                 ):
                     kind = RefusedError if refused else UnavailableError
                     text = "; ".join(list(problems)[-9:])
+                    if first and "; check" not in text:
+                        text += "; check the address, and whether it needs TLS or a certificate"
                     raise kind(f"{self._label}: {activity} failed: {text}") from None
             else:
                 backoff.succeeded()
@@ -734,7 +741,15 @@ class Election(abc.ABC):
 
 
 def _check_callback(parameter: str, callback: Callback | None) -> Callback | None:
-    if callback is not None and (not callable(callback) or inspect.iscoroutinefunction(callback)):
+    fits = not inspect.iscoroutinefunction(callback)
+    try:
+        # Otherwise a wrong `on_stopped_leading` would fail only when it is needed.
+        inspect.signature(callback).bind(None)  # type: ignore[arg-type]
+    except TypeError:
+        fits = False
+    except ValueError:
+        pass  # Some built-in functions have no signature.
+    if callback is not None and not fits:
         raise ValueError(
             f"{parameter}={callback!r}: must be a function that takes the leadership, and not an "
             "async one"

@@ -122,9 +122,12 @@ class _EtcdEntry(Entry):
                 raise KeyGoneError from None
             raise
 
-    def _created_at(self, revision: int) -> Json:
-        """The condition that our key was created at this revision. For 0, it must not exist."""
-        return {"key": encode(self._key), "target": "CREATE", "create_revision": revision}
+    def _is_queued(self) -> list[Json]:
+        """The conditions that our key exists, and that no plain put has detached its lease."""
+        return [
+            {"key": encode(self._key), "target": "CREATE", "create_revision": self.token},
+            {"key": encode(self._key), "target": "LEASE", "lease": str(self._lease)},
+        ]
 
     def _renewed(self, sent_s: float, reply: Json) -> None:
         self.ttl_s = float(reply["TTL"])
@@ -141,7 +144,7 @@ class _EtcdEntry(Entry):
         put = {"key": encode(self._key), "value": encode(self._name), "lease": str(self._lease)}
         read = {"request_range": service.key_range}
         body = {
-            "compare": [self._created_at(0)],
+            "compare": [{"key": encode(self._key), "target": "CREATE", "create_revision": 0}],
             "success": [{"request_put": put}, read],
             "failure": [read],
         }
@@ -165,13 +168,11 @@ class _EtcdEntry(Entry):
     def _refresh(self) -> Json:
         while True:
             key = self.ahead[-1] if self.ahead else self._key
-            read = {"request_range": {"key": encode(key), "count_only": True}}
-            reply = self._call(
-                "kv/txn", {"compare": [self._created_at(self.token)], "success": [read]}
-            )
+            read = {"request_range": {"key": encode(key)}}
+            reply = self._call("kv/txn", {"compare": self._is_queued(), "success": [read]})
             if not reply.get("succeeded"):
                 raise KeyGoneError
-            if not int(reply["responses"][0]["response_range"].get("count", 0)):
+            if not self._service.queue(reply["responses"][0]["response_range"]):
                 self.ahead = self.ahead[:-1]
                 if self.ahead:
                     continue
@@ -193,7 +194,7 @@ class _EtcdEntry(Entry):
         old = self._call("kv/range", {"key": encode(key)}).get("kvs", [{"mod_revision": 0}])[0]
         unchanged = {"key": encode(key), "target": "MOD", "mod_revision": old["mod_revision"]}
         body = {
-            "compare": [self._created_at(self.token), unchanged],
+            "compare": [*self._is_queued(), unchanged],
             "success": [{"request_put": {"key": encode(key), "value": encode(value)}}],
         }
         if self._call("kv/txn", body).get("succeeded"):

@@ -38,6 +38,11 @@ _REFUSALS = {3, 5, 7, 9, 11, 16}
 _RETRIED = ("not leader", "learner")
 #: Errors that a new login cures. Tokens expire, and servers forget them when they restart.
 _STALE_TOKEN = ("invalid auth token", "user name is empty", "revision of auth store is old")
+#: It does not quote the reply, because an unknown server might echo the password.
+_NOT_ETCD = (
+    "the reply is not from etcd's JSON gateway; check the port, whether it needs TLS, and etcd's "
+    "option --enable-grpc-gateway"
+)
 _MAX_IDLE_CONNECTIONS = 4
 
 
@@ -99,7 +104,7 @@ class Gateway:
             except RefusedError as error:
                 # Like etcd's own client, work on while authentication is being switched on or off.
                 if "authentication is not enabled" not in str(error):
-                    raise HandshakeError(f"{error} (user={self.settings.user!r})") from None
+                    raise HandshakeError(str(error)) from None
                 token = ""
             self._token = token
         return token or ""
@@ -173,6 +178,8 @@ class Gateway:
                     self._disconnect()
             if isinstance(error, UnavailableError):
                 raise
+            if type(error) is http.client.BadStatusLine:
+                raise UnavailableError(f"{endpoint}: {_NOT_ETCD}") from None
             raise unavailable(endpoint, error) from None
         finally:
             with self._lock:
@@ -217,8 +224,9 @@ class Gateway:
                 return dict(reply)
             code, message = reply.get("code", reply.get("grpc_code")), reply.get("message")
             if isinstance(code, int) and isinstance(message, str):
-                refused = code in _REFUSALS and not any(text in message for text in _RETRIED)
-                raise (RefusedError if refused else UnavailableError)(f"{endpoint}: {message}")
+                if code in _REFUSALS and not any(text in message for text in _RETRIED):
+                    raise RefusedError(f"{endpoint}: {message} (user={self.settings.user!r})")
+                raise UnavailableError(f"{endpoint}: {message}")
         if b"CommonName" in data:
             raise HandshakeError(
                 f"{endpoint}: with authentication enabled, etcd's gateway accepts only a client "
@@ -226,11 +234,7 @@ class Gateway:
             )
         if status == 200 and not data:
             raise UnavailableError(f"{endpoint}: the connection was closed")
-        # The reply is not quoted, because an unknown server might echo the password.
-        raise UnavailableError(
-            f"{endpoint}: the reply (HTTP {status}) is not from etcd's JSON gateway; check the "
-            "port, whether it needs TLS, and etcd's option --enable-grpc-gateway"
-        )
+        raise UnavailableError(f"{endpoint}: HTTP {status}: {_NOT_ETCD}")
 
 
 def _has_ended(link: socket.socket) -> bool:
@@ -275,6 +279,8 @@ class Watch:
                             keys = [decode(e["kv"]["key"]) for e in message.get("events", [])]
                             if message.get("created") or any(map(is_relevant, keys)):
                                 on_change()
+                except ClosedError:
+                    return
                 except ElectionError as error:
                     if not self.stopped.is_set():
                         self.stopped.wait(backoff.failed(error))

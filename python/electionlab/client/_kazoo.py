@@ -116,6 +116,8 @@ class _Session:
         self.settings = settings
         self.handshake_timeout_s = max(1.0, settings.timeout_s)
         self.link: _Link | None = None
+        #: Whether kazoo has given up a session. Later requests then belong to a new one.
+        self.was_lost = False
         self._ttl_s = ttl_s
         self._on_change = on_change
         self._client: Any = None
@@ -145,6 +147,7 @@ class _Session:
         # kazoo gives up for good after a failed login or an unexpected error.
         if self._client.client_state in (KeeperState.AUTH_FAILED, KeeperState.CLOSED):
             self._has_failed = True
+        self.was_lost |= state == KazooState.LOST
         self.report(None if state == KazooState.CONNECTED else self._problem)
         self._on_change()
 
@@ -338,6 +341,9 @@ class _ZooKeeperEntry(Entry):
         self._may_exist = False
 
     def _renewed(self, link: _Link, sent_s: float) -> None:
+        if self._session.was_lost:
+            # The znode may outlive its session for a while, but a new session does not renew it.
+            raise KeyGoneError
         # A server tells ZooKeeper's leader about its clients' requests only every half tick, so the
         # leader may never learn of the latest one. It does know of the one before, because that is
         # a quarter of the session timeout older, and a session lasts at least two ticks. It also

@@ -16,7 +16,8 @@ from typing import Any, NamedTuple
 from electionlab.client._errors import HandshakeError, UnavailableError
 
 File = str | os.PathLike[str]
-_ENDPOINT = re.compile(r"(?:(\w+)://)?(?:\[([0-9A-Fa-f:.]+)\]|([\w.-]+)):([0-9]{1,5})/?")
+_HOST = r"(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?"
+_ENDPOINT = re.compile(rf"(?:(\w+)://)?(?:\[([0-9A-Fa-f:.]+)\]|({_HOST})):([0-9]{{1,5}})/?")
 
 
 class Endpoint(NamedTuple):
@@ -58,6 +59,10 @@ def make_settings(
     addresses, given = _parse_endpoints(endpoints, schemes)
     files = {"ca_file": ca_file, "cert_file": cert_file, "key_file": key_file}
     named = [name for name, value in files.items() if value is not None]
+    for name in named:
+        # An empty ca_file would trust the system's authorities. A key must not be repeated.
+        if files[name] == "" or "-----BEGIN" in repr(files[name]):
+            raise ValueError(f"{name}=...: must be the path of a PEM file, not its text or empty")
     if ssl_context is not None and (named or not isinstance(ssl_context, ssl.SSLContext)):
         raise ValueError(
             f"ssl_context={ssl_context!r}: must be an ssl.SSLContext, and takes the place of "
@@ -83,7 +88,7 @@ def _parse_endpoints(
     texts = list(endpoints) if isinstance(endpoints, Iterable) else []
     if isinstance(endpoints, str):
         texts = endpoints.split(",")
-    if "@" in repr(texts):
+    if "@" in repr((endpoints, texts)):
         # The message must not repeat the password.
         raise ValueError("endpoints=...: must hold no credentials; pass user= and password=")
     addresses, given = [], set()

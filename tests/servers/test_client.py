@@ -1,0 +1,1014 @@
+"""Uses `electionlab.client` on real servers. Most tests are the same for etcd and ZooKeeper.
+
+After each test, `nothing_leaks` checks that no thread or socket is left and no secret was logged.
+Lost requests and outages are tested in tests/client_faults.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import gc
+import itertools
+import logging
+import logging.handlers
+import secrets
+import signal
+import socket
+import socketserver
+import ssl
+import subprocess
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import psutil
+import pytest
+from kazoo.client import KazooClient
+from kazoo.exceptions import NoAuthError
+
+import electionlab as el
+from electionlab.client import (
+    ClosedError,
+    Election,
+    ElectionError,
+    EtcdElection,
+    Leader,
+    Leadership,
+    NotLeaderError,
+    RefusedError,
+    UnavailableError,
+    ZooKeeperElection,
+)
+from electionlab.real.harness.processes import Processes
+from tests.servers.external import (
+    PASSWORD,
+    Certificate,
+    make_certificate,
+    start_etcd,
+    start_zookeeper,
+)
+from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
+
+Records = list[logging.LogRecord]
+WRONG_PASSWORD = "incorrect-horse"
+#: A test that waited for a renewal or an expiry in place of a watch would time out with this TTL.
+LONG_TTL_S = 600
+
+etcd_only = pytest.mark.parametrize("system", ["etcd"])
+zookeeper_only = pytest.mark.parametrize("system", ["zookeeper"])
+
+
+# --- The servers ----------------------------------------------------------------------------------
+
+
+@dataclasses.dataclass
+class Server:
+    """One endpoint, the arguments that it needs, and an operator's access with other tools."""
+
+    kind: type[Election]
+    endpoint: str
+    options: dict[str, Any] = dataclasses.field(default_factory=dict)
+    etcdctl_options: tuple[str, ...] = ()
+
+    @property
+    def address(self) -> str:
+        return self.endpoint.rpartition("/")[2]
+
+    def etcdctl(self, *arguments: str) -> list[str]:
+        return ["etcdctl", "--endpoints", self.endpoint, f"--command-timeout={DEADLINE_S}s",
+                f"--dial-timeout={DEADLINE_S}s", *self.etcdctl_options, *arguments]  # fmt: skip
+
+    def run(self, *arguments: str) -> str:
+        return subprocess.check_output(self.etcdctl(*arguments), text=True)
+
+    @contextlib.contextmanager
+    def kazoo(self) -> Iterator[KazooClient]:
+        client = KazooClient(self.endpoint, timeout=60, logger=logging.Logger("operator", 99))
+        client.start(DEADLINE_S)
+        try:
+            yield client
+        finally:
+            client.stop()
+            client.close()
+
+    def keys(self, path: str) -> list[str]:
+        """The keys below a path, the oldest first."""
+        if self.kind is EtcdElection:
+            return self.run(
+                "get", f"{path}/", "--prefix", "--keys-only", "--sort-by=CREATE"
+            ).split()
+        with self.kazoo() as zk:
+            keys = [f"{path}/{name}" for name in (zk.exists(path) and zk.get_children(path)) or []]
+            stats = {key: zk.exists(key) for key in keys}
+            return sorted(filter(stats.get, keys), key=lambda key: stats[key].czxid)
+
+    def delete(self, key: str) -> None:
+        if self.kind is EtcdElection:
+            self.run("del", key)
+        else:
+            with self.kazoo() as zk:
+                zk.delete(key)
+
+    def ready(self) -> Server:
+        self.kind(self.endpoint, "/tests/ready", connect_timeout_s=DEADLINE_S, **self.options
+                  ).connect().close()  # fmt: skip
+        return self
+
+
+@pytest.fixture(scope="module")
+def processes() -> Iterator[Processes]:
+    with Processes() as processes:
+        yield processes
+
+
+@pytest.fixture(scope="module")
+def certificate(processes: Processes) -> Certificate:
+    return make_certificate(processes.folder)
+
+
+def tls(certificate: Certificate) -> dict[str, str]:
+    return {"ca_file": certificate.file, "cert_file": certificate.file, "key_file": certificate.key}
+
+
+@pytest.fixture(scope="module")
+def plain_etcd(processes: Processes) -> Server:
+    return Server(EtcdElection, start_etcd(processes)).ready()
+
+
+@pytest.fixture(scope="module")
+def secure_etcd(processes: Processes, certificate: Certificate) -> Server:
+    """An etcd with TLS, on which the user "service" may use only the keys below /tests/."""
+    server = Server(
+        EtcdElection,
+        start_etcd(processes, certificate),
+        {**tls(certificate), "user": "service", "password": PASSWORD},
+        ("--cacert", certificate.file, "--cert", certificate.file, "--key", certificate.key),
+    ).ready()
+    server.run("user", "add", "root:root")
+    server.run("user", "grant-role", "root", "root")
+    server.run("role", "add", "tests")
+    server.run("role", "grant-permission", "tests", "readwrite", "/tests/", "--prefix")
+    server.run("role", "grant-permission", "tests", "read", "/read-only/", "--prefix")
+    server.run("user", "add", f"service:{PASSWORD}")
+    server.run("user", "grant-role", "service", "tests")
+    server.run("auth", "enable")
+    server.etcdctl_options += ("--user", "root:root")
+    return server
+
+
+@pytest.fixture(scope="module")
+def zookeeper_endpoints(processes: Processes, certificate: Certificate) -> tuple[str, str]:
+    return start_zookeeper(processes, certificate)
+
+
+@pytest.fixture(scope="module")
+def plain_zookeeper(zookeeper_endpoints: tuple[str, str]) -> Server:
+    server = Server(ZooKeeperElection, zookeeper_endpoints[0]).ready()
+    with server.kazoo() as zk:
+        zk.create("/tests")  # Otherwise it would belong to the first user who logs in.
+    return server
+
+
+@pytest.fixture(scope="module")
+def secure_zookeeper(
+    plain_zookeeper: Server, zookeeper_endpoints: tuple[str, str], certificate: Certificate
+) -> Server:
+    options = {**tls(certificate), "user": "service", "password": PASSWORD}
+    return Server(ZooKeeperElection, zookeeper_endpoints[1], options).ready()
+
+
+@pytest.fixture(params=["etcd", "zookeeper"])
+def system(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture
+def server(request: pytest.FixtureRequest, system: str) -> Any:
+    return request.getfixturevalue(f"plain_{system}")
+
+
+@pytest.fixture
+def secure(request: pytest.FixtureRequest, system: str) -> Any:
+    return request.getfixturevalue(f"secure_{system}")
+
+
+# --- The contenders -------------------------------------------------------------------------------
+
+
+def open_sockets() -> set[tuple[int, object]]:
+    return {(link.fd, link.laddr) for link in psutil.Process().net_connections("all")
+            if link.type == socket.SOCK_STREAM}  # fmt: skip
+
+
+@pytest.fixture
+def records(caplog: pytest.LogCaptureFixture) -> Iterator[Records]:
+    """The records of all loggers and levels. pytest's own handler drops those below INFO."""
+    for name in ("electionlab", "kazoo"):  # pytest resets the root's level before the test runs.
+        caplog.set_level(1, name)
+    handler = logging.handlers.BufferingHandler(capacity=sys.maxsize)
+    logging.root.addHandler(handler)
+    yield handler.buffer
+    logging.root.removeHandler(handler)
+
+
+@pytest.fixture(autouse=True)
+def nothing_leaks(records: Records) -> Iterator[None]:
+    threads, sockets = set(threading.enumerate()), open_sockets()
+    yield
+    assert set(threading.enumerate()) <= threads
+    assert open_sockets() <= sockets
+    gc.collect(1)  # A socket that was not closed now causes a ResourceWarning.
+    for record in records:
+        assert "horse" not in logging.Formatter().format(record) + repr(vars(record))
+        assert not record.name.startswith("kazoo"), "kazoo logs the session's password"
+
+
+class Contenders:
+    """Makes the elections of one test, and runs their blocking calls in other threads."""
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        self.path = f"/tests/{secrets.token_hex(4)}"
+        self._stack = stack
+        self.background = stack.enter_context(ThreadPoolExecutor(8)).submit
+
+    def __call__(self, server: Server, name: str = "a", **options: Any) -> Election:
+        defaults = {"endpoints": server.endpoint, "path": self.path, "ttl_s": LONG_TTL_S}
+        election = server.kind(
+            name=name, **{**defaults, "connect_timeout_s": DEADLINE_S, **server.options, **options}
+        )
+        self._stack.callback(election.close)
+        return election
+
+    def queue(self, server: Server, election: Election) -> Future[Leadership]:
+        """Starts a campaign, and waits until the servers have its key."""
+        before = set(server.keys(election.path))
+        future = self.background(election.campaign)
+        wait_until(lambda: set(server.keys(election.path)) - before, "it is in the queue")
+        return future
+
+
+@pytest.fixture
+def new(nothing_leaks: None) -> Iterator[Contenders]:
+    with contextlib.ExitStack() as stack:
+        yield Contenders(stack)
+
+
+def wait_for_renewal(records: Records, leadership: Leadership) -> None:
+    """Waits until the only contender has made a renewal that began after this call."""
+    now_s = time.monotonic()
+    wait_until(
+        lambda: (
+            leadership.lost.is_set()
+            or any(getattr(record, "renewal_sent_s", 0) > now_s for record in records)
+        ),
+        "the lease is renewed",
+    )
+    assert leadership.reason is None
+
+
+def messages(records: Records, level: int) -> list[str]:
+    return [record.getMessage() for record in records if record.levelno == level]
+
+
+def failure(election: Election, kind: type[ElectionError]) -> str:
+    """The message with which the first connection fails."""
+    with pytest.raises(kind) as caught, election:
+        pass
+    assert "horse" not in "".join(traceback.format_exception(caught.value)) + repr(election)
+    return str(caught.value)
+
+
+# --- The methods ----------------------------------------------------------------------------------
+
+
+def test_a_life_cycle(server: Server, new: Contenders, records: Records) -> None:
+    key = f"{new.path}-data/deep/progress"
+    with new(server) as election:
+        assert election.leader() is None
+        assert election.get(key) is None
+        election.resign()
+        with election.lead() as leadership:
+            assert election.leader() == Leader("a", leadership.token)
+            assert not leadership.lost.wait(0.01)
+            assert leadership.reason is None
+            assert 0 < leadership.remaining_s < leadership.ttl_s
+            for value in (b"\x00\xff", b"", b"x" * 1_000_000):
+                leadership.put(key, value)
+                assert election.get(key) == value
+            leadership.put(key, "größer")
+        assert leadership.lost.wait()
+        assert (leadership.reason, leadership.remaining_s) == ("resigned", 0)
+        assert server.keys(new.path) == []
+        again = election.campaign()
+        assert again.token > leadership.token
+        with pytest.raises(NotLeaderError, match="resigned"):
+            leadership.put(key, "stale")
+        assert election.get(key) == "größer".encode()
+    assert again.reason == "resigned"
+    assert server.keys(new.path) == []
+    for method in (election.connect, election.campaign, election.leader, election.observe):
+        with pytest.raises(ClosedError):
+            method()
+    assert not messages(records, logging.ERROR)
+
+
+def test_contenders_lead_in_the_order_of_their_arrival(server: Server, new: Contenders) -> None:
+    a, b, c, d = (new(server, name) for name in "abcd")
+    first = a.campaign()
+    second, third, fourth = (new.queue(server, election) for election in (b, c, d))
+    c.resign()
+    with pytest.raises(NotLeaderError):
+        third.result(DEADLINE_S)
+    assert not second.done()
+    a.resign()
+    assert second.result(DEADLINE_S).token > first.token
+    assert not fourth.done()
+    b.close()
+    assert fourth.result(DEADLINE_S).token > second.result().token
+    assert a.leader() == ("d", fourth.result().token)
+
+
+def test_busy_contenders_never_lead_at_the_same_time(server: Server, new: Contenders) -> None:
+    key, tokens = f"{new.path}/count", []
+
+    def count(election: Election) -> None:
+        for _ in range(5):
+            with election.lead(DEADLINE_S) as leadership:
+                tokens.append(leadership.token)
+                leadership.put(key, str(int(election.get(key) or 0) + 1))
+
+    # Equal names must not confuse them.
+    for future in [new.background(count, new(server, "twin")) for _ in range(4)]:
+        future.result(DEADLINE_S)
+    assert new(server).get(key) == b"20"
+    assert tokens == sorted(set(tokens))
+
+
+def test_one_object_runs_one_campaign(server: Server, new: Contenders) -> None:
+    election = new(server)
+    leadership = election.campaign()
+    with pytest.raises(ElectionError, match="already"):
+        election.campaign()
+    assert leadership.reason is None
+
+
+def test_the_end_of_an_old_block_leaves_a_newer_leadership(server: Server, new: Contenders) -> None:
+    election = new(server)
+    with election.lead():
+        election.resign()
+        newer = election.campaign()
+    assert election.leader() == ("a", newer.token)
+
+
+def test_an_error_in_the_block_resigns(server: Server, new: Contenders) -> None:
+    with pytest.raises(ZeroDivisionError), new(server).lead():
+        raise ZeroDivisionError
+    assert server.keys(new.path) == []
+
+
+def test_a_campaign_that_times_out_leaves_the_queue(server: Server, new: Contenders) -> None:
+    """A failed campaign must not leave a key that is still renewed (etcd-io/etcd#21128)."""
+    a, b = new(server), new(server, "b")
+    a.campaign()
+    for timeout_s in (0.001, 0.3):
+        with pytest.raises(TimeoutError):
+            b.campaign(timeout_s)
+    wait_until(lambda: len(server.keys(new.path)) == 1, "only the leader's key is left")
+    a.resign()
+    assert b.campaign(DEADLINE_S).name == "b"
+
+
+def test_close_ends_the_calls_of_other_threads(server: Server, new: Contenders) -> None:
+    token, b = new(server).campaign().token, new(server, "b")
+    changes = b.observe()
+    assert next(changes) == ("a", token)
+    observer, waiter = new.background(list, changes), new.queue(server, b)
+    for future in [new.background(b.close) for _ in range(3)]:
+        future.result(DEADLINE_S)
+    assert observer.result(DEADLINE_S) == []
+    with pytest.raises(ClosedError):
+        waiter.result(DEADLINE_S)
+    assert len(server.keys(new.path)) == 1
+
+
+def test_close_may_come_at_any_moment(server: Server, new: Contenders) -> None:
+    def lead(election: Election) -> None:
+        while True:
+            with election.lead() as leadership, contextlib.suppress(NotLeaderError):
+                leadership.put(f"{new.path}-data", "x")
+
+    for delay_ms in (0, 1, 2, 3, 5, 8, 13, 21, 34, 55):
+        election = new(server)
+        futures = [
+            new.background(lead, election),
+            new.background(lambda e: list(e.observe()), election),
+        ]
+        time.sleep(delay_ms / 1000)
+        election.close()
+        for future in futures:
+            with contextlib.suppress(ClosedError):
+                future.result(DEADLINE_S)
+    assert server.keys(new.path) == []
+
+
+def interrupt_when_queued(server: Server, new: Contenders) -> None:
+    def press() -> None:
+        wait_until(lambda: len(server.keys(new.path)) == 2, "it is in the queue")
+        signal.raise_signal(signal.SIGINT)
+
+    new.background(press)
+
+
+def test_ctrl_c_leaves_the_queue(server: Server, new: Contenders) -> None:
+    new(server).campaign()
+    with ctrl_c_raises():
+        interrupt_when_queued(server, new)
+        with pytest.raises(KeyboardInterrupt):
+            new(server, "b").campaign()
+    wait_until(lambda: len(server.keys(new.path)) == 1, "only the leader's key is left")
+
+
+def test_ctrl_c_while_the_campaign_starts_leaves_no_leader_behind(
+    server: Server, new: Contenders, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    election, started, start = new(server).connect(), [], threading.Thread.start
+
+    def start_and_interrupt(thread: threading.Thread) -> None:
+        monkeypatch.undo()
+        start(thread)
+        started.append(thread)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(threading.Thread, "start", start_and_interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        election.campaign()
+    wait_until(lambda: not started[0].is_alive(), "the campaign has ended")
+    assert election.leader() is None
+
+
+def test_a_signal_handler_may_close(server: Server, new: Contenders) -> None:
+    new(server).campaign()
+    election = new(server, "b")
+    with ctrl_c_raises():
+        signal.signal(signal.SIGINT, lambda *_: election.close())
+        interrupt_when_queued(server, new)
+        with pytest.raises(ClosedError):
+            election.campaign()
+    assert len(server.keys(new.path)) == 1
+
+
+def test_asyncio_leads_and_cancels_a_waiter(server: Server, new: Contenders) -> None:
+    async def serve(election: Election, elected: asyncio.Event) -> None:
+        try:
+            leadership = await asyncio.to_thread(election.campaign)
+            elected.set()
+            await asyncio.to_thread(leadership.lost.wait)
+        finally:
+            await asyncio.to_thread(election.close)
+
+    async def main() -> None:
+        elected, never = asyncio.Event(), asyncio.Event()
+        leader = asyncio.create_task(serve(new(server), elected))
+        await elected.wait()
+        waiter = asyncio.create_task(serve(new(server, "b"), never))
+        await asyncio.to_thread(wait_until, lambda: len(server.keys(new.path)) == 2, "b waits")
+        for task in (waiter, leader):
+            task.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await task
+        assert not never.is_set()
+
+    asyncio.run(main())  # It would never return if a thread were still blocked.
+    assert server.keys(new.path) == []
+
+
+def test_an_observer_sees_each_leader_and_never_runs(server: Server, new: Contenders) -> None:
+    a, b, observer = new(server), new(server, "b"), new(server, "observer")
+    assert list(observer.observe(timeout_s=0)) == [None]
+    changes = observer.observe(DEADLINE_S)
+    assert next(changes) is None
+    token = a.campaign().token
+    assert next(changes) == ("a", token)
+    second = new.queue(server, b)
+    assert list(observer.observe(timeout_s=0.1)) == [("a", token)]
+    change = new.background(next, changes)
+    a.resign()
+    assert change.result(DEADLINE_S) == ("b", second.result(DEADLINE_S).token)
+    b.resign()
+    assert next(changes) is None
+
+
+# --- Callbacks ------------------------------------------------------------------------------------
+
+
+def test_the_next_leader_starts_after_the_callbacks_have_returned(
+    server: Server, new: Contenders
+) -> None:
+    events, stopped, may_return = [], threading.Event(), threading.Event()
+
+    def work(leadership: Leadership) -> None:
+        events.append(("started", leadership))
+        may_return.wait(DEADLINE_S)
+
+    def stop(leadership: Leadership) -> None:
+        events.append((leadership.reason, leadership))
+        stopped.set()
+
+    a = new(server, on_started_leading=work, on_stopped_leading=stop, ttl_s=20)
+    leadership = a.campaign()
+    second = new.queue(server, new(server, "b"))
+    resigned = new.background(a.resign)
+    assert stopped.wait(DEADLINE_S)
+    assert a.leader() == ("a", leadership.token)
+    assert not resigned.done()
+    may_return.set()
+    second.result(DEADLINE_S)
+    assert events == [("started", leadership), ("resigned", leadership)]
+
+
+def test_a_callback_that_never_returns_blocks_neither_renewals_nor_close(
+    server: Server, new: Contenders, records: Records
+) -> None:
+    threads, may_return = [], threading.Event()
+
+    def hang(leadership: Leadership) -> None:
+        threads.append(threading.current_thread())
+        may_return.wait()
+
+    election = new(server, on_started_leading=hang, ttl_s=3)
+    wait_for_renewal(records, election.campaign())
+    election.close()
+    assert server.keys(new.path) == []
+    assert any("on_started_leading" in text for text in messages(records, logging.WARNING))
+    may_return.set()
+    threads[0].join()
+
+
+@pytest.mark.parametrize("action", ["raise", "exit", "resign", "close"])
+def test_a_callback_may_end_the_leadership(
+    server: Server, new: Contenders, records: Records, action: str
+) -> None:
+    threads, reasons = [], []
+
+    def end(leadership: Leadership) -> None:
+        threads.append(threading.current_thread())
+        if action in ("raise", "exit"):
+            raise ZeroDivisionError if action == "raise" else SystemExit
+        getattr(election, action)()
+
+    def stop(leadership: Leadership) -> None:
+        reasons.append(leadership.reason)
+        end(leadership)
+
+    election = new(server, on_started_leading=end, on_stopped_leading=stop)
+    with contextlib.suppress(ClosedError):
+        election.campaign()
+    new(server, "b").campaign(DEADLINE_S)
+    wait_until(lambda: len(threads) == 2 and not any(t.is_alive() for t in threads), "both return")
+    assert reasons == ["resigned"]
+    assert len(messages(records, logging.ERROR)) == (2 if action in ("raise", "exit") else 0)
+
+
+def test_a_callback_may_campaign_again(server: Server, new: Contenders) -> None:
+    leaderships = []
+
+    def again(leadership: Leadership) -> None:
+        if leadership.reason == "deleted":
+            leaderships.append(election.campaign())
+
+    election = new(server, on_stopped_leading=again)
+    first = election.campaign()
+    server.delete(*server.keys(new.path))
+    assert wait_until(lambda: leaderships, "it leads again")[0].token > first.token
+
+
+# --- Other writers --------------------------------------------------------------------------------
+
+
+def test_a_leader_whose_key_is_deleted_stops(server: Server, new: Contenders) -> None:
+    """As reported in etcd-cpp-apiv3/etcd-cpp-apiv3#263."""
+    first = new(server).campaign()
+    second = new.queue(server, new(server, "b"))
+    server.delete(server.keys(new.path)[0])
+    assert first.lost.wait(DEADLINE_S)
+    assert first.reason == "deleted"
+    assert second.result(DEADLINE_S).token > first.token
+    with pytest.raises(NotLeaderError, match="deleted"):
+        first.put(f"{new.path}-data", "stale")
+
+
+def test_a_waiter_whose_key_is_deleted_joins_again(server: Server, new: Contenders) -> None:
+    a = new(server)
+    a.campaign()
+    second = new.queue(server, new(server, "b"))
+    before = server.keys(new.path)
+    server.delete(before[1])
+    wait_until(lambda: set(server.keys(new.path)) - set(before), "it has a new key")
+    assert not second.done()
+    a.resign()
+    second.result(DEADLINE_S)
+
+
+@etcd_only
+def test_a_key_that_was_overwritten_without_its_lease_counts_as_deleted(
+    server: Server, new: Contenders
+) -> None:
+    first = new(server).campaign()
+    second = new.queue(server, new(server, "b", ttl_s=3))
+    server.run("put", server.keys(new.path)[0], "an operator's choice")
+    with pytest.raises(NotLeaderError, match="deleted"):
+        first.put(f"{new.path}-data", "stale")
+    assert second.result(DEADLINE_S).token > first.token
+
+
+def test_paths_that_begin_alike_are_separate_elections(server: Server, new: Contenders) -> None:
+    """As reported in etcd-io/etcd#6278."""
+    ends = ["/jobs/a", "/jobs/" + "a" * 32, "/jobs2", "/jobs0", "/jobs.", "/job", "/jobs", ""]
+    elections = [new(server, f"of {end}", path=new.path + end) for end in ends]
+    leaderships = [election.campaign(DEADLINE_S) for election in elections]
+    for election, leadership in zip(elections, leaderships, strict=True):
+        assert election.leader() == (election.name, leadership.token)
+        election.resign()
+        assert election.leader() is None
+
+
+def test_a_final_slash_names_the_same_election(server: Server, new: Contenders) -> None:
+    token = new(server).campaign().token
+    assert new(server, "b", path=f"{new.path}/").leader() == ("a", token)
+
+
+def test_data_below_the_path_is_no_contender(server: Server, new: Contenders) -> None:
+    election = new(server)
+    with election.lead() as leadership:
+        for name in ("progress", "0", "a" * 16, "a" * 32, "deep/er"):
+            leadership.put(f"{new.path}/{name}", name)
+        leadership.put(new.path, "the path itself")
+    assert election.leader() is None
+    assert new(server, "b").campaign(DEADLINE_S).token > leadership.token
+    assert election.get(f"{new.path}/deep/er") == b"deep/er"
+
+
+def test_names_need_not_be_ascii(server: Server, new: Contenders) -> None:
+    election = new(server, "Zoë 🗳 %s\n", path=f"{new.path}/選挙 (100%s)+")
+    changes = election.observe(DEADLINE_S)
+    assert next(changes) is None
+    leadership = election.campaign()
+    assert next(changes) == ("Zoë 🗳 %s\n", leadership.token)
+    leadership.put(f"{election.path}/ключ", "值")
+    assert election.get(f"{election.path}/ключ") == "值".encode()
+
+
+@zookeeper_only
+def test_the_order_is_that_of_creation_and_not_of_names(
+    server: Server, new: Contenders, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Names that fall, as after the overflow of python-zk/kazoo#730, do not jump the queue."""
+    numbers = itertools.count(10**9, -1)
+    monkeypatch.setattr(secrets, "token_hex", lambda size: f"{next(numbers):0{2 * size}}")
+    token, b = new(server).campaign().token, new(server, "b")
+    second = new.queue(server, b)
+    assert server.keys(new.path) == sorted(server.keys(new.path), reverse=True)
+    assert b.leader() == ("a", token)
+    assert not second.done()
+
+
+@etcd_only
+def test_a_compacted_history_hides_no_deletion(server: Server, new: Contenders) -> None:
+    """As reported in etcd-io/etcd#7815."""
+    a = new(server)
+    leadership = a.campaign()
+    second = new.queue(server, new(server, "b"))
+    for _ in range(3):
+        leadership.put(f"{new.path}-data", "x")
+    server.run("compact", str(leadership.token + 4))
+    a.resign()
+    second.result(DEADLINE_S)
+
+
+@etcd_only
+def test_etcdctl_elect_takes_part_in_the_same_election(server: Server, new: Contenders) -> None:
+    election = new(server)
+    first = election.campaign()
+    command = server.etcdctl("elect", new.path, "etcdctl")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as other:
+        try:
+            assert other.stdout is not None
+            elected = new.background(other.stdout.readline)
+            wait_until(lambda: len(server.keys(new.path)) == 2, "etcdctl is in the queue")
+            assert not elected.done()
+            election.resign()
+            assert elected.result(DEADLINE_S).startswith(new.path)
+            third = new.queue(server, election)
+            leader = election.leader()
+            assert leader is not None
+            assert leader.name == "etcdctl"
+            assert not third.done()
+            other.terminate()
+            assert first.token < leader.token < third.result(DEADLINE_S).token
+        finally:
+            other.kill()
+
+
+# --- The TTL --------------------------------------------------------------------------------------
+
+
+def test_the_ttl_that_the_servers_grant_counts(
+    system: str, server: Server, new: Contenders, records: Records
+) -> None:
+    with contextlib.ExitStack() as stack:
+        if system == "etcd":
+            # etcd grants at least 1.5 election timeouts. A single member starts without waiting.
+            processes = stack.enter_context(Processes())
+            slow = start_etcd(processes, None, "--election-timeout", "4000")
+            server, asked_s, granted_s = Server(EtcdElection, slow), 5, 6
+        else:
+            asked_s, granted_s = LONG_TTL_S, 60
+        with new(server, ttl_s=asked_s) as election, election.lead() as leadership:
+            assert leadership.ttl_s == granted_s
+            assert leadership.remaining_s < granted_s
+    assert any(f"{granted_s} s" in text for text in messages(records, logging.WARNING))
+
+
+# --- Several endpoints ----------------------------------------------------------------------------
+
+
+@contextlib.contextmanager
+def dead_port() -> Iterator[str]:
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{unused.getsockname()[1]}"
+
+
+@contextlib.contextmanager
+def silent_port() -> Iterator[str]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield f"127.0.0.1:{listener.getsockname()[1]}"
+
+
+@contextlib.contextmanager
+def serving(handle: Callable[[socket.socket], object]) -> Iterator[str]:
+    def handler(link: socket.socket, *_: object) -> None:
+        with contextlib.suppress(OSError):
+            handle(link)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler) as listener:
+        thread = threading.Thread(target=listener.serve_forever, args=[0.02])
+        thread.start()
+        try:
+            yield f"127.0.0.1:{listener.server_address[1]}"
+        finally:
+            listener.shutdown()
+            thread.join()
+
+
+def answering(reply: bytes) -> contextlib.AbstractContextManager[str]:
+    def answer(link: socket.socket) -> None:
+        link.sendall(reply)
+        while link.recv(4096):
+            pass
+
+    return serving(answer)
+
+
+def test_bad_endpoints_are_skipped(server: Server, new: Contenders) -> None:
+    with dead_port() as dead, silent_port() as silent, answering(b"SSH-2.0\r\n") as other:
+        endpoints = [dead, silent, other, "nowhere.invalid:1", server.address]
+        # Each endpoint gets its turn, although the silent one uses up `connect_timeout_s`.
+        election = new(server, endpoints=endpoints, ttl_s=6, connect_timeout_s=0.1)
+        with election, election.lead(DEADLINE_S) as leadership:
+            assert leadership.token
+
+
+def test_a_leader_stays_while_its_server_freezes_and_the_next_one_dies(
+    system: str, new: Contenders, records: Records
+) -> None:
+    cluster, kind = (
+        (el.real.EtcdCluster(election_ms=500, partitions=False), EtcdElection)
+        if system == "etcd"
+        else (el.real.ZooKeeperEnsemble(sync_limit=30, partitions=False), ZooKeeperElection)
+    )
+    with cluster:
+        leader = cluster.wait_leader().node
+        frozen, last = {1, 2, 3} - {leader}
+        endpoints = ",".join(cluster.endpoints[node - 1] for node in (frozen, leader, last))
+        with new(Server(kind, endpoints), ttl_s=20) as election, election.lead() as leadership:
+            cluster.pause(frozen)
+            wait_for_renewal(records, leadership)
+            cluster.resume(frozen)
+            leadership.put(f"{new.path}-data", "after the freeze")
+            cluster.crash(leader)
+            leadership.put(f"{new.path}-data", "after the crash")
+            wait_for_renewal(records, leadership)
+            assert any(endpoints.split(",")[0] in t for t in messages(records, logging.WARNING))
+            # The watch has moved too.
+            survivor = Server(kind, cluster.endpoints[last - 1])
+            survivor.delete(*survivor.keys(new.path))
+            assert leadership.lost.wait(DEADLINE_S)
+            assert leadership.reason == "deleted"
+
+
+# --- Errors at the first connection ---------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("port", "hint"),
+    [
+        (dead_port, "refused"),
+        (silent_port, "timed out"),
+        (lambda: contextlib.nullcontext("nowhere.invalid:1"), ""),
+        (lambda: answering(b"SSH-2.0-OpenSSH_9.2\r\n"), "check the port"),
+        (lambda: answering(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"), "check the port"),
+    ],
+    ids=["dead", "silent", "unknown host", "ssh", "web"],
+)
+def test_a_wrong_address_is_named(system: str, new: Contenders, port: Any, hint: str) -> None:
+    kind = EtcdElection if system == "etcd" else ZooKeeperElection
+    with port() as address:
+        login = {"user": "service", "password": PASSWORD}
+        election = new(Server(kind, address, login), ttl_s=4, connect_timeout_s=0.1)
+        message = failure(election, UnavailableError)
+    assert address in message
+    assert hint in message
+
+
+def test_the_port_of_the_other_system_is_named(
+    plain_etcd: Server, plain_zookeeper: Server, new: Contenders
+) -> None:
+    for server, other in itertools.permutations([plain_etcd, plain_zookeeper]):
+        election = new(server, endpoints=other.address, ttl_s=8, connect_timeout_s=0.1)
+        assert other.address in failure(election, UnavailableError)
+
+
+def test_tls_on_one_side_only_is_named(server: Server, secure: Server, new: Contenders) -> None:
+    assert "TLS" in failure(
+        new(server, endpoints=secure.address, connect_timeout_s=0.1), ElectionError
+    )
+    assert "TLS" in failure(
+        new(secure, endpoints=server.address, connect_timeout_s=0.1), ElectionError
+    )
+
+
+@pytest.mark.parametrize("mistake", ["no CA", "other CA", "host name", "no client", "other client"])
+def test_a_wrong_certificate_is_named(
+    secure: Server, new: Contenders, tmp_path: Any, mistake: str
+) -> None:
+    other = make_certificate(tmp_path, "other")
+    options = {
+        "no CA": {"ca_file": None},
+        "other CA": {"ca_file": other.file},
+        "host name": {"endpoints": secure.endpoint.replace("127.0.0.1", "localhost")},
+        "no client": {"cert_file": None, "key_file": None},
+        "other client": {"cert_file": other.file, "key_file": other.key},
+    }[mistake]
+    # With TLS 1.3, a server may hang up on a client's certificate before its alert arrives.
+    kind = ElectionError if "client" in mistake else RefusedError
+    assert "certificate" in failure(new(secure, connect_timeout_s=1, **options), kind)
+
+
+def test_a_wrong_password_is_named(server: Server, secure: Server, new: Contenders) -> None:
+    if server.kind is ZooKeeperElection:
+        # ZooKeeper also admits whoever has the creator's client certificate.
+        secure = dataclasses.replace(server, options={"user": "service", "password": PASSWORD})
+    # ZooKeeper's digest scheme accepts any password, until a znode belongs to somebody.
+    new(secure).campaign()
+    assert "password" in failure(new(secure, password=WRONG_PASSWORD), RefusedError)
+    assert "password" in failure(new(secure, user="stranger"), RefusedError)
+    assert "user" in failure(new(secure, user=None, password=None), RefusedError)
+
+
+# --- TLS and logins -------------------------------------------------------------------------------
+
+
+def test_a_handover_with_tls_and_a_password(
+    secure: Server, certificate: Certificate, new: Contenders
+) -> None:
+    context = ssl.create_default_context(cafile=certificate.file)
+    context.load_cert_chain(*certificate)
+    a = new(secure)
+    b = new(secure, "b", endpoints=secure.address, ssl_context=context,
+            **dict.fromkeys(tls(certificate)))  # fmt: skip
+    first = a.campaign()
+    changes = b.observe(DEADLINE_S)
+    assert next(changes) == ("a", first.token)
+    second = new.background(b.campaign)
+    first.put(f"{new.path}/data", b"x" * 1_000_000)
+    assert a.get(f"{new.path}/data") == b"x" * 1_000_000
+    a.resign()
+    assert next(filter(None, changes)) == ("b", second.result(DEADLINE_S).token)
+    assert "horse" not in repr([a, vars(a), first, vars(first)])
+
+
+@etcd_only
+def test_a_role_limits_what_the_user_may_do(secure: Server, new: Contenders) -> None:
+    assert "permission denied" in failure(new(secure, path="/forbidden"), RefusedError)
+    reader = new(secure, path="/read-only/jobs")
+    assert reader.leader() is None
+    with pytest.raises(RefusedError, match="permission denied"):
+        reader.campaign()
+    election = new(secure)
+    leadership = election.campaign()
+    with pytest.raises(RefusedError, match="permission denied"):
+        leadership.put("/forbidden", "x")
+    with pytest.raises(RefusedError, match="permission denied"):
+        election.get("/forbidden")
+    leadership.put(f"{new.path}/allowed", "x")
+
+
+@etcd_only
+def test_an_expired_token_is_replaced(secure: Server, new: Contenders, records: Records) -> None:
+    def expire_tokens() -> None:
+        command = secure.etcdctl("user", "passwd", "service", "--interactive=false")
+        subprocess.run(command, input=PASSWORD, text=True, check=True, capture_output=True)
+
+    with new(secure, ttl_s=6) as election, election.lead() as leadership:
+        expire_tokens()
+        wait_for_renewal(records, leadership)
+        expire_tokens()
+        leadership.put(f"{new.path}-data", "x")
+        expire_tokens()
+    assert secure.keys(new.path) == []
+
+    # A new watch is the first request to use the expired token, and no renewal comes to its aid.
+    observer = new(secure)
+    changes = observer.observe(DEADLINE_S)
+    assert next(changes) is None
+    change = new.background(next, changes)
+    watch = observer._service._watch
+    wait_until(lambda: watch.stream, "the watch is open")
+    expire_tokens()
+    watch.interrupt()
+    wait_until(lambda: watch.stream, "the watch is open again")
+    token = new(secure, "b").campaign().token
+    assert change.result(DEADLINE_S) == ("b", token)
+
+
+@etcd_only
+def test_a_failed_login_does_not_stick(secure: Server, new: Contenders, records: Records) -> None:
+    """As reported in etcd-io/etcd#13262."""
+
+    def add_user() -> None:
+        secure.run("user", "add", f"late:{PASSWORD}")
+        secure.run("user", "grant-role", "late", "root")
+
+    election = new(secure, user="late")
+    with pytest.raises(RefusedError):
+        election.connect()
+    add_user()
+    election.connect()
+    secure.run("user", "delete", "late")
+    since = len(records)
+    leader = new.background(election.leader)
+    wait_until(lambda: messages(records[since:], logging.WARNING), "a login has failed")
+    add_user()
+    with contextlib.suppress(RefusedError):  # It may log in just before the user has a role.
+        leader.result(DEADLINE_S)
+    election.campaign(DEADLINE_S)
+
+
+def sasl(password: str = PASSWORD) -> dict[str, Any]:
+    return {"mechanism": "DIGEST-MD5", "username": "service", "password": password}
+
+
+@zookeeper_only
+@pytest.mark.parametrize(
+    "login", [{"user": "service", "password": PASSWORD}, {"sasl_options": sasl()}]
+)
+def test_strangers_cannot_touch_the_znodes_of_a_user(
+    server: Server, new: Contenders, login: dict[str, Any]
+) -> None:
+    a, b = new(server, **login), new(server, "b", **login)
+    a.campaign().put(f"{new.path}-data", "x")
+    with server.kazoo() as zk:
+        with pytest.raises(NoAuthError):
+            zk.create(f"{new.path}/intruder")
+        with pytest.raises(NoAuthError):
+            zk.set(f"{new.path}-data", b"forged")
+    a.resign()
+    b.campaign(DEADLINE_S).put(f"{new.path}-data", "y")
+
+
+@zookeeper_only
+def test_a_wrong_sasl_login_is_named(server: Server, new: Contenders) -> None:
+    assert "login" in failure(new(server, sasl_options=sasl(WRONG_PASSWORD)), RefusedError)
+
+
+@zookeeper_only
+def test_a_new_session_does_not_renew_the_znode_of_the_old_one(
+    server: Server, new: Contenders, records: Records
+) -> None:
+    """kazoo abandons its session if a login fails once, but the znode stays for one more TTL."""
+    election = new(server, sasl_options=sasl(), ttl_s=4)
+    leadership = election.campaign()
+    session = leadership._entry._session
+    session._client._connection.sasl_options["password"] = WRONG_PASSWORD
+    session.link.shutdown(socket.SHUT_RDWR)
+    failed_s = time.monotonic()
+    assert leadership.lost.wait(DEADLINE_S)
+    assert all(getattr(record, "renewal_sent_s", 0) < failed_s for record in records)
+    assert election.campaign(DEADLINE_S).token > leadership.token
