@@ -398,8 +398,6 @@ async def compare(count: int, faults: bool, seed: int) -> bool:
         print("\nOurs is", "within the limit." if passed else "TOO SLOW.", flush=True)
         if faults:
             passed &= report_faults(await all_faults(runs, await start_servers(stack, seed)))
-            stalls = [e["until"] - e["t"] for e in runs["etcd"].events if e["kind"] == "stall"]
-            print(f"\nThe proxies stalled for {max(stalls, default=0.1):.1f} s at most at a time.")
         return passed
 
 
