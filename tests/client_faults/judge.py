@@ -236,10 +236,15 @@ class _Case:
             ends = {e["key"]: self.first("deleted", token=e["revision"]) for e in keys}
             for lease in {event["lease"] for event in keys + granted}:
                 ends[f"the lease {lease:x}"] = self.first("lease_ended", lease=lease)
+            limit_s = AT_ONCE_S if self.at_once(exit_["t"]) else self.ttl_s + MARGIN_S
             for what, gone in ends.items():
-                # A late request renews a lease, and so does a new leader among the servers.
-                faults = [e for e in self.all("fault") if e["who"] in (who, None) and e["t"] < gone]
-                took_s = self.running_s(max([exit_["t"], *(e["until"] for e in faults)]), gone)
-                limit_s = AT_ONCE_S if self.at_once(exit_["t"]) else self.ttl_s + MARGIN_S
+                # A late request renews a lease, and so does a new leader among the servers. But a
+                # fault excuses nothing that was overdue before it began.
+                since = exit_["t"]
+                for fault in self.all("fault"):
+                    in_time = fault["t"] < gone and self.running_s(since, fault["t"]) <= limit_s
+                    if in_time and fault["who"] in (who, None):
+                        since = max(since, fault["until"])
+                took_s = self.running_s(since, gone)
                 if gone < math.inf or took_s > limit_s:
                     self.check(5, took_s <= limit_s, f"{what} outlived {who} by {took_s:.3f} s")

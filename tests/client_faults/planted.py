@@ -76,7 +76,7 @@ def a_waiter_can_write() -> None:
 def only_the_client_guards_a_write() -> None:
     @around("_call", _etcd._EtcdEntry)
     def call(call, entry, path, body):
-        guarded = len(body.get("compare", [])) == 2
+        guarded = any(each["target"] == "MOD" for each in body.get("compare", []))
         return call(entry, path, {**body, "compare": []} if guarded else body)
 
     @around("check", type(_kazoo.KazooClient().transaction()))

@@ -91,6 +91,13 @@ def test_a_pause_excuses_only_the_paused() -> None:
     assert broken(late, {**pause, "who": "a"}) == {2}
 
 
+def test_an_outage_excuses_nothing_that_was_overdue_before_it() -> None:
+    late = {"b's lease": {"t": 29}}
+    outage = {"kind": "fault", "until": 28, "who": None, "effect": "servers"}
+    assert broken(late, {**outage, "t": 21}) == set()
+    assert broken(late, {**outage, "t": 25}) == {5}
+
+
 def test_the_judge_imports_nothing_of_ours() -> None:
     nodes = list(ast.walk(ast.parse(Path(module.__file__).read_text(encoding="utf-8"))))
     names = [node.module for node in nodes if isinstance(node, ast.ImportFrom)]
