@@ -215,6 +215,7 @@ class _Campaign:
         self._released = threading.Event()
         self._finished = threading.Event()
         self._callbacks: list[threading.Thread] = []
+        self._callback_failed = False
         self._thread = self._new_thread("campaign", self._run)
         try:
             self._thread.start()
@@ -240,6 +241,9 @@ class _Campaign:
         try:
             if self._previous is not None:
                 self._previous.join()
+                if self._previous._callback_failed:
+                    # A callback that always fails must not make a loop flood the servers.
+                    self.withdrawn.wait(1)
                 self._previous = None
             while self.active:
                 with contextlib.closing(
@@ -286,6 +290,8 @@ class _Campaign:
                 if not entry.token:
                     entry.join()
                     election._report_ttl(entry.ttl_s)
+                    if entry.ahead:
+                        log.info("%s: waiting, with %d ahead", election._label, len(entry.ahead))
                     self._renewed(entry)
                 elif time.monotonic() >= entry.renew_at_s:
                     entry.renew()
@@ -312,8 +318,8 @@ class _Campaign:
             if self.withdrawn.is_set():
                 return
             self.leadership = Leadership(self._election, entry)
+            self.decided.set()
             self._start_callbacks(self.leadership)
-        self.decided.set()
         log.info("%s: started leading with token %d", self._election._label, entry.token)
 
     def _fail(self, error: Exception) -> None:
@@ -338,6 +344,7 @@ class _Campaign:
             except BaseException:
                 # A leader whose work has failed must not keep the others from doing it.
                 log.exception("%s: a callback failed, so it resigns", self._election._label)
+                self._callback_failed = True
                 self.withdraw()
 
         def wait_and_stop() -> None:
@@ -394,7 +401,7 @@ class Election(abc.ABC):
             that one and logs a warning.
         on_started_leading: Called with the `Leadership` when it starts, in a thread of its own. It
             may do the leader's work until ``leadership.lost`` is set. If it raises, the error is
-            logged and the leader resigns.
+            logged, the leader resigns, and its next campaign starts a second late.
         on_stopped_leading: Called with the `Leadership` when it ends, in another thread.
         user: The user of etcd, or of ZooKeeper's digest scheme.
         password: That user's password.

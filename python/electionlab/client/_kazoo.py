@@ -369,6 +369,8 @@ class _ZooKeeperEntry(Entry):
 
     def refresh(self) -> None:
         session = self._session
+        if session.was_lost:
+            raise KeyGoneError
         while True:
             # Unlike `exists`, `get` leaves no watch behind if the znode is missing.
             *before, own = session.call(

@@ -73,8 +73,14 @@ class ZooKeeperElection(Election):
         if importlib.util.find_spec("kazoo") is None:
             raise ImportError('ZooKeeperElection needs kazoo: pip install "electionlab[real]"')
         if sasl_options is not None:
-            if not isinstance(sasl_options, Mapping) or "mechanism" not in sasl_options:
-                raise ValueError("sasl_options=...: must be a dict with the key 'mechanism'")
+            given = sasl_options if isinstance(sasl_options, Mapping) else {}
+            has_login = all(isinstance(given.get(key), str) for key in ("username", "password"))
+            mechanism = given.get("mechanism")
+            if not (mechanism == "GSSAPI" or (mechanism == "DIGEST-MD5" and has_login)):
+                raise ValueError(
+                    "sasl_options=...: must be a dict whose 'mechanism' is 'GSSAPI', or is "
+                    "'DIGEST-MD5' and comes with a 'username' and a 'password'"
+                )
             if importlib.util.find_spec("puresasl") is None:
                 raise ImportError("sasl_options needs pure-sasl: pip install pure-sasl")
         self._settings = dataclasses.replace(self._settings, sasl_options=sasl_options)

@@ -134,6 +134,8 @@ def test_tls_is_never_dropped_in_silence() -> None:
         {"user": "me", "password": b"hunter2"},
         {"sasl_options": {"password": "hunter2"}},
         {"sasl_options": "me:hunter2"},
+        {"sasl_options": {"mechanism": "DIGEST-MD5", "password": "hunter2"}},
+        {"sasl_options": {"mechanism": "MD5", "username": "me", "password": "hunter2"}},
         {"key_file": "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"},
         {"cert_file": b"-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"},
     ],
