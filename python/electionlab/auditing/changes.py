@@ -39,14 +39,16 @@ class Evidence:
 
 @dataclasses.dataclass(frozen=True)
 class Change:
-    """One leader change. The re-election of the same member also counts as a change.
+    """One lost leader or won election. The re-election of the same member also counts.
 
     Attributes:
-        at: When the new leader was elected.
+        at: When the new leader was elected or, if the logs show no election, when the old one was
+            lost.
         from_: The old leader, or None if the logs do not name it.
-        to: The new leader.
-        term: The new leader's term (ZooKeeper: epoch).
-        without_leader_ms: The time from the old leader's failure to the election.
+        to: The new leader, or None if the logs do not name it.
+        term: The new leader's term (ZooKeeper: epoch), or None if the logs do not state it.
+        without_leader_ms: The time from the old leader's failure to the election, or None if the
+            logs do not show it.
         estimated: Whether the time of the failure is only estimated from the timeouts, because no
             line gives it precisely.
         cause: One of `CAUSES`.
@@ -57,9 +59,9 @@ class Change:
 
     at: datetime.datetime
     from_: str | None
-    to: str
-    term: int
-    without_leader_ms: int
+    to: str | None
+    term: int | None
+    without_leader_ms: int | None
     estimated: bool
     cause: str
     sentence: str
@@ -68,8 +70,18 @@ class Change:
 
     @property
     def outage(self) -> str:
-        """The time without a leader as text, such as "about 1.2 s"."""
+        """The time without a leader as text, such as "about 1.2 s" or "an unknown time"."""
+        if self.without_leader_ms is None:
+            return "an unknown time"
         return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
+
+    @property
+    def title(self) -> str:
+        """The two leaders, the term and the time without a leader, as far as they are known."""
+        parts = [f"{self.from_ or '?'} -> {self.to or '?'}"]
+        parts += [f"term {self.term}"] * (self.term is not None)
+        parts += [f"{self.outage} without a leader"] * (self.without_leader_ms is not None)
+        return ", ".join(parts)
 
     def summary(self) -> dict[str, Any]:
         """Returns this change as the dict that ``--json`` prints."""
@@ -82,8 +94,7 @@ class Change:
 
     def __str__(self) -> str:
         lines = [
-            f"{iso(self.at)}  {self.cause.upper()}  {self.from_ or '?'} -> {self.to}, "
-            f"term {self.term}, {self.outage} without a leader",
+            f"{iso(self.at)}  {self.cause.upper()}  {self.title}",
             *wrapped(self.sentence, "  "),
             *wrapped(self.failover_warning, "  "),
         ]

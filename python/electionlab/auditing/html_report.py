@@ -47,7 +47,6 @@ def report_of(
 
 
 def _section(change: Change) -> str:
-    who = f"{change.from_ or '?'} → {change.to}, term {change.term}"
     rows = "".join(
         f"<tr><td>{iso(line.at)[11:-1]}<td>{escape(line.member)}<td>{escape(line.message)}"
         for line in change.evidence
@@ -56,7 +55,7 @@ def _section(change: Change) -> str:
     warning = change.failover_warning and f'<p class="note">{escape(change.failover_warning)}</p>'
     return (
         f'<section><h2>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
-        f"{escape(who)}, {change.outage} without a leader</h2>\n"
+        f"{escape(change.title.replace(' -> ', ' → '))}</h2>\n"
         f"<p>{escape(change.sentence)}</p>{warning}\n<table>{rows}</table>\n"
         f"<details><summary>Original lines</summary><pre>{escape(lines)}</pre></details></section>"
     )

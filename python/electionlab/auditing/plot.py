@@ -38,7 +38,7 @@ def plot_changes(
     rows = 1 if len(changes) <= 3 else 3
     for place, change in enumerate(changes):
         end = (change.at.timestamp() - began) * 1e3
-        start = end - change.without_leader_ms
+        start = end - (change.without_leader_ms or 0)
         ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
         if len(changes) <= _MAX_LABELS:
             ax.text(

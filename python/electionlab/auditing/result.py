@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
-from electionlab.auditing.changes import Change, Member, wrapped
+from electionlab.auditing.changes import Change, Member, iso, wrapped
 from electionlab.auditing.html_report import report_of
 from electionlab.auditing.timeline import seconds
 from electionlab.auditing.to_trace import Views
@@ -113,6 +113,7 @@ class Audit:
         import pandas as pd
 
         frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))
+        frame = frame.astype({"term": "Int64", "without_leader_ms": "Int64"})
         return frame.assign(at=pd.to_datetime(frame["at"], utc=True))
 
     @property
@@ -138,13 +139,16 @@ class Audit:
         from electionlab.auditing.plot import plot_changes
 
         if change is None:
-            total = seconds(sum(one.without_leader_ms for one in self.changes) / 1e3)
-            title = f"The cluster has no working leader for {total} in all"
-            return plot_changes(
-                self.trace, self.changes, title if self.changes else self.headline, ax=ax, size=size
-            )
+            title = self.headline
+            spans = [one.without_leader_ms for one in self.changes]
+            if spans and None not in spans:
+                total = seconds(sum(filter(None, spans)) / 1e3)
+                title = f"The cluster has no working leader for {total} in all"
+            return plot_changes(self.trace, self.changes, title, ax=ax, size=size)
         trace, one = self.trace_of(change), self.changes[change]
         title = f"{one.to} takes over after {one.outage} without a leader"
+        if not one.to:
+            title = f"{one.from_ or 'The leader'} stops leading, and the logs name no successor"
         return plot_changes(trace, [one], title, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
@@ -166,5 +170,6 @@ class Audit:
         times, steps = trace.columns["time_ns"], trace.columns["step"]
         for change in self.changes:
             row = times.searchsorted((change.at.timestamp() - trace.system["began"]) * 1e9 + 1e4)
-            captions[f"Term {change.term}: {change.sentence}"] = int(steps[row - 1])
+            label = f"Term {change.term}" if change.term else iso(change.at)
+            captions[f"{label}: {change.sentence}"] = int(steps[row - 1])
         trace.to_html(path, bookmarks=captions)
