@@ -30,7 +30,8 @@ def conform(
     pattern: Annotated[
         str | None,
         typer.Option(
-            metavar="FILE", help="Describes a text log; by default the built-in one, mit."
+            metavar="FILE",
+            help="Describes a text log; by default a built-in one, mit or hashicorp.",
         ),
     ] = None,
     missing: Annotated[
@@ -42,7 +43,10 @@ def conform(
         ),
     ] = None,
     servers: Annotated[
-        int | None, typer.Option(help="The number of servers in the cluster of a text log.")
+        int | None,
+        typer.Option(
+            help="The number of servers in a text log; by default, each cluster's start lines tell."
+        ),
     ] = None,
     as_json: AsJson = False,
     plot: PlotFile = None,
@@ -54,7 +58,8 @@ def conform(
 
     TRACE is a state trace of etcd's raft library (built with -tags=with_tla), a trace of this lab,
     or a text log with lines such as "008258 VOTE S1 grant term=7 to=2". If the run is invalid, the
-    command names the first event that no allowed run explains, and the rule that it breaks.
+    command names the first event that no allowed run explains, and the rule that it breaks. Every
+    verdict says what was read, what was not understood, and which rules could not be checked.
 
     \b
     Examples:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import bisect
 import dataclasses
 import functools
+import itertools
 from typing import Any, NamedTuple
+
+from electionlab.conformance.readers.unread import Unread
 
 #: A cluster configuration as (voters, outgoing voters). The outgoing voters are empty except during
 #: a joint-consensus membership change.
@@ -141,6 +144,14 @@ class RaftEvent:
     message: Message | None = None
     durable: bool = False
     detail: Any = None
+    tally: int | None = None
+    counted: tuple[str, ...] = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The event's own server, and the other servers whose messages it shows."""
+        peers = (self.message.sender, self.message.receiver) if self.message else ()
+        return self.server, *peers, *self.counted
 
     @property
     def log_end(self) -> Entry | None:
@@ -184,6 +195,10 @@ class Record:
         commit: The initial commit index.
         doubt: If violations from some line on may not be the servers' fault, that line and the
             reason. Otherwise None.
+        unread: The lines that were not understood.
+        members: For a text log, the voters of each cluster, by the line of its first event.
+        sized_by_starts: Whether any of these come from the log's start lines.
+        tested: Whether a text log has lines of the tester of MIT 6.5840, or of ``go test``.
     """
 
     format: str
@@ -199,6 +214,25 @@ class Record:
     leader: str = NOBODY
     commit: int = 0
     doubt: tuple[int, str] | None = None
+    unread: Unread = dataclasses.field(default_factory=Unread)
+    members: dict[int, tuple[str, ...]] = dataclasses.field(default_factory=dict)
+    sized_by_starts: bool = False
+    tested: bool = False
+
+    def clusters(self) -> list[Record]:
+        """Returns one record for each cluster, with its own voters and without "reset" events."""
+        if self.format != "text":
+            return [self]
+        found = []
+        for reset, group in itertools.groupby(self.events, lambda e: e.kind == "reset"):
+            if not reset:
+                cluster = dataclasses.replace(self, events=list(group))
+                voters = self.members.get(cluster.events[0].line, ())
+                cluster.servers = in_order(set(voters).union(*(e.names for e in cluster.events)))
+                if voters:
+                    cluster.voters, cluster.fixed = (voters, ()), True
+                found.append(cluster)
+        return found
 
     @functools.cached_property
     def first_term(self) -> int:

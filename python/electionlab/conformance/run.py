@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 import io
-import itertools
 import json
 import os
 import re
@@ -15,10 +14,12 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import no_such, path_of, whole_number
+from electionlab.conformance import coverage, printing
 from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.conformance.partial.search import explain
 from electionlab.conformance.readers import etcd, native, text
+from electionlab.conformance.readers.unread import UnreadLines
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import RULES, BrokenRuleError, OutOfStepsError, StepLimit, listed
 from electionlab.conformance.spec import MAX_SERVERS
@@ -38,6 +39,10 @@ MISSING = {
     "events": "events may be missing, but every restart is recorded",
     "restarts": "any event may be missing, even a restart",
 }
+#: How many kinds of lines that were not understood a result has, and how many of them it prints.
+_UNREAD_KEPT, _UNREAD_PRINTED = 20, 3
+_HASHICORP = re.compile(rb": (?:entering (?:follower|candidate) state|election won): ")
+_ABOUT_LEADERS = re.compile(r"lead|\bwon\b|\bwins?\b|elected|majority", re.IGNORECASE)
 _MAX_BYTES = 256_000_000
 #: Missing trace lines can cause a false violation before the trace shows that any are missing. A
 #: violation may therefore be ignored if evidence of missing lines follows within this many lines.
@@ -67,6 +72,11 @@ class Conformance:
         evidence: The text of that line and of the line that it contradicts, by line number.
         explanation: For a valid record with gaps, the elections that need unrecorded votes.
         events: The number of events in the record.
+        kinds: The number of events of each kind.
+        unchecked: The rules that could not be checked at all, each with what the record lacks.
+        unread_lines: The number of lines that were not understood.
+        unread: The 20 commonest kinds of such lines. Each has a ``count``, the ``line`` and the
+            ``text`` of the first one, and a ``reason``.
         format: "etcd", "electionlab" or "text".
         missing: What the record was allowed to leave out; see `conform`.
         assumption: The meaning of `missing`, as a sentence.
@@ -81,6 +91,10 @@ class Conformance:
     evidence: dict[int, str] = dataclasses.field(default_factory=dict, repr=False)
     explanation: tuple[str, ...] = dataclasses.field(default=(), repr=False)
     events: int
+    kinds: dict[str, int] = dataclasses.field(repr=False)
+    unchecked: dict[str, tuple[str, ...]] = dataclasses.field(repr=False)
+    unread_lines: int
+    unread: tuple[UnreadLines, ...] = dataclasses.field(repr=False)
     format: str
     missing: str
     assumption: str = dataclasses.field(repr=False)
@@ -88,13 +102,34 @@ class Conformance:
 
     def summary(self) -> dict[str, Any]:
         """Returns the attributes as a dictionary, as ``--json`` prints them."""
-        return {name: value for name, value in vars(self).items() if name != "_record"}
+        fields = {name: value for name, value in vars(self).items() if name != "_record"}
+        return fields | {"unread": [dataclasses.asdict(lines) for lines in self.unread]}
 
     def __str__(self) -> str:
         head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""
         lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
         lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
+        lines += self._coverage()
         return "\n".join([*lines, *textwrap.wrap(f"Assumed: {self.assumption}.", 96)])
+
+    def _coverage(self) -> list[str]:
+        """Says what was read, what was not understood, and which rules could not be checked."""
+        counts = ", ".join(f"{count:,} {kind}" for kind, count in self.kinds.items())
+        lines = _wrapped(f"Read: {counts or 'no event'}.")
+        if self.unread:
+            lines.append(f"Not understood: {_count(self.unread_lines, 'line')}.")
+        for group in self.unread[:_UNREAD_PRINTED]:
+            more = f", like {_count(group.count - 1, 'other line')}" if group.count > 1 else ""
+            lines.append(f"{group.line:>7} | {group.text}")
+            lines.append(f"{'':>7}   {group.reason}{more}")
+        if self.unchecked:
+            # After a violation, the names of the other rules would only distract from it.
+            names = "" if self.verdict == "invalid" else f" ({', '.join(self.unchecked)})"
+            lines += _wrapped(f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}.")
+        lacking = dict.fromkeys(need for needs in self.unchecked.values() for need in needs)
+        if (wanted := [n for n in lacking if "trace" not in n]) and self.verdict != "invalid":
+            lines += _wrapped(f"To check more, show: {', '.join(wanted)}.")
+        return lines
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         printer.text(str(self))
@@ -142,6 +177,14 @@ class Conformance:
         excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
 
 
+def _wrapped(text: str) -> list[str]:
+    return textwrap.wrap(text, 96, subsequent_indent="    ")
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
 @explained
 def conform(
     trace: str | os.PathLike[str] | Trace,
@@ -159,11 +202,13 @@ def conform(
             input.
         protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
             its extensions. For a text log, an instance also supplies ``servers`` and the quorum.
-        pattern: A pattern file that describes a text log. The default is the built-in "mit".
+        pattern: A pattern file that describes a text log, or one of the built-in patterns "mit"
+            and "hashicorp". By default, the file's lines decide between these two.
         missing: What the record may leave out: "nothing", "events" (but no restart) or "restarts"
             (and any other event). By default, a trace counts as complete unless it shows signs of
             gaps, and a text log may leave out events.
-        servers: The number of servers in the cluster of a text log.
+        servers: The number of servers in the cluster of a text log. By default, each cluster's
+            start lines tell it.
 
     Returns:
         The verdict. For an invalid run, it names the first event that no allowed run explains.
@@ -220,7 +265,19 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
             return native.read(untrusted.parse_json(next(lines)), lines)
         if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
             return etcd.read(lines)
+        if _HASHICORP.search(data):
+            return _read_hashicorp(lines, servers)
     return text.read(lines, pattern or text.read_pattern("mit"), servers)
+
+
+def _read_hashicorp(lines: Iterable[bytes], servers: int | None) -> Record:
+    record = text.read(lines, text.read_pattern("hashicorp"), servers)
+    if servers is None:
+        # The library's servers may start long before they become voters.
+        record.members, record.sized_by_starts = {}, False
+    if any(e.server.endswith("raft") for e in record.events):
+        record.doubt = 1, "the logger's name may stand for several servers, so name each by its ID"
+    return record
 
 
 class _Finding(NamedTuple):
@@ -260,16 +317,55 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
     return _Finding("nothing", replay.excused[0], doubt)
 
 
-def _search(record: Record, missing: str) -> _Finding:
+def _search(record: Record, missing: str, guess_restarts: bool) -> _Finding:
     budget, explanation = StepLimit(len(record.events)), []
+    excused = None
     try:
-        for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
-            explanation += [] if reset else explain(record, list(events), missing, budget)
-    except BrokenRuleError as broken:
-        return _Finding(missing, broken)
+        for cluster in record.clusters():
+            try:
+                explanation += explain(cluster, cluster.events, missing, budget)
+            except BrokenRuleError as broken:
+                found = _Finding(missing, broken)
+                if record.format == "text":
+                    found = _without_flaws(record, cluster, found, guess_restarts)
+                if not found.doubt:
+                    return found
+                excused = excused or found
     except OutOfStepsError:
-        return _Finding(missing, doubt="the search ran out of steps, so judge the record in parts")
-    return _Finding(missing, explanation=tuple(explanation))
+        doubt = "the search ran out of steps, so judge the record in parts"
+        return excused or _Finding(missing, doubt=doubt)
+    return excused or _Finding(missing, explanation=tuple(explanation))
+
+
+def _without_flaws(
+    record: Record, cluster: Record, found: _Finding, guess_restarts: bool
+) -> _Finding:
+    """Judges a refused cluster again, without each flaw of the printing that it shows signs of.
+
+    Returns a violation that no flaw explains. If there is none, returns the first violation with
+    its likely cause as the doubt.
+    """
+    first, causes = found, []
+    while found.broken:
+        for flaw in printing.flaws(record, cluster, found.broken, guess_restarts):
+            if flaw.cause in causes:
+                continue
+            cured = dataclasses.replace(cluster, events=flaw.events)
+            missing = max(found.missing, flaw.missing, key=list(MISSING).index)
+            again = _Finding(missing)
+            try:
+                explain(cured, cured.events, missing, StepLimit(len(cured.events)))
+            except BrokenRuleError as broken:
+                # The cure may only have moved the violation, or have caused an earlier one.
+                if broken.line <= found.broken.line:
+                    continue
+                again = _Finding(missing, broken)
+            cluster, found = cured, again
+            causes.append(flaw.cause)
+            break
+        else:
+            return found
+    return first._replace(doubt=causes[0])
 
 
 def _violation_before_gap(record: Record) -> _Finding | None:
@@ -300,7 +396,7 @@ def _find(record: Record, asked: str | None) -> _Finding:
     if missing == "nothing" and record.replayable:
         found = _replay(record, record.events, guessed)
     else:
-        found = _search(record, missing)
+        found = _search(record, missing, asked is None)
     if not found.broken and (e := next((e for e in record.events if e.kind == "broken"), None)):
         description = "breaks an invariant in a part of its state that only the simulator could see"
         return _Finding(missing, BrokenRuleError(e.detail, description).by(e.server, e.line))
@@ -328,24 +424,47 @@ def _assumption(record: Record, asked: str | None, found: _Finding) -> str:
     silent = set(record.servers) - {e.server for e in record.events}
     if silent and record.format == "etcd":
         words += untrusted.shown(f"; the servers {listed(silent)} have no lines in the file")
+    if record.sized_by_starts:
+        sizes = sorted({len(members) for members in record.members.values()})
+        words += f"; the start lines show whole clusters (of {', '.join(map(str, sizes))} servers)"
     restarted = found.broken and found.broken.rule.endswith("never_decreases")
-    if restarted and record.format == "text" and not asked:
+    if restarted and record.format == "text" and not asked and not found.doubt:
         words += "; if the server restarted or an old instance still prints, use --missing restarts"
     return words
+
+
+def _too_little_read(record: Record, replayed: bool) -> str:
+    """Returns why a record without a violation cannot be called valid, or "" if it can."""
+    if record.unread.doubt:
+        return f"{record.unread.doubt}, so it may hide a violation; adapt the line or the pattern"
+    # A complete trace without a leader proves that there was none.
+    if replayed or record.leader or any(e.role == "leader" for e in record.events):
+        return ""
+    doubt = "no leader was read, so no election could be judged"
+    if record.format != "text":
+        return doubt
+    for group in record.unread.groups.values():
+        if _ABOUT_LEADERS.search(group.text):
+            return f"{doubt}; if line {group.line} shows one, give the pattern a phrase for it"
+    return f"{doubt}; print a leader line, or give the pattern a phrase for yours"
 
 
 def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     missing, broken, doubt, explanation, _ = found = _find(record, asked)
     lines = [e.line for e in record.events if e.kind != "reset"]
+    unread = record.unread.commonest()
     about: dict[str, Any] = {
+        "kinds": coverage.kinds(record), "unchecked": coverage.unchecked(record, missing),
+        "unread_lines": sum(group.count for group in unread), "unread": tuple(unread[:_UNREAD_KEPT]),
         "events": len(lines), "format": record.format, "missing": missing, "_record": record,
         "assumption": _assumption(record, asked, found),
     }  # fmt: skip
     if broken is None:
-        if doubt:
+        replayed = missing == "nothing" and record.replayable
+        if doubt := doubt or _too_little_read(record, replayed):
             return Conformance(verdict="unknown", sentence=doubt, **about)
         sentence = f"the search found votes, logs and an order that fit all {len(lines):,} events"
-        if missing == "nothing" and record.replayable:
+        if replayed:
             sentence = f"Raft allows all {len(lines):,} events"
         return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
     sentence = untrusted.shown(f"server {broken.server} {broken.description}", 600)

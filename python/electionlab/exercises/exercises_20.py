@@ -12,7 +12,7 @@ from electionlab.exercises import Judgement, exercise, forms, right, takes, wron
 
 
 def _event(said: Any) -> str:
-    """Reads an event. `conform` skips lines that it does not know, which would hide a typo."""
+    """Reads an event. A typo gets its own hint, rather than a verdict about the other lines."""
     server, word, *pairs = [*forms.text(said).split(), "", ""]
     fields = dict(pair.partition("=")[::2] for pair in pairs if pair)
     forms.name(("S1", "S2", "S3"))(server)
@@ -32,16 +32,16 @@ def _judged(*events: str) -> Conformance:
     with tempfile.TemporaryDirectory() as folder:
         log = Path(folder, "log")
         log.write_text("".join(f"0 INFO {event}\n" for event in events), encoding="utf-8")
-        return conform(log, servers=3)
+        return conform(log, servers=3, missing="events")
 
 
 @exercise("""
     20.1: an event such as "S1 leader term=7"
 
-    The log `S3 grant term=7 to=1`, `S3 start`, `S3 grant term=7 to=2` is valid. Insert one event
-    before the restart, so that the last line breaks `one_vote_per_term`.
+    The log `S3 grant term=7 to=1`, `S3 start`, `S3 grant term=7 to=2` breaks no rule. Insert one
+    event before the restart, so that the last line breaks `one_vote_per_term`.
 
-    - the log is valid because the crash may have lost the first vote.
+    - no rule is broken because the crash may have lost the first vote.
     - show that the vote was stored, or that it arrived.
 """)
 @takes(_event)

@@ -272,16 +272,17 @@ def test_a_run_with_a_lost_disk_is_valid_but_one_with_an_edited_state_is_unknown
     ],
 )  # fmt: skip
 def test_printed_lines_get_the_expected_verdict(judge: Judge, events: str, expected: str) -> None:
-    lines = printed(events)
-    result = judge(lines, servers=3)
+    # Without a leader, the verdict could not be valid.
+    lines = printed(f"{events}; 0 leader term=99" if expected == "valid" else events)
+    result = judge(lines, servers=3, missing="events")
     assert (result.rule or result.verdict) == expected
     assert result.line == (len(lines) if result.rule else None)
 
 
 def test_an_unrecorded_restart_or_a_new_test_explains_a_second_vote(judge: Judge) -> None:
-    first, second = printed("0 grant term=7 to=1; 0 grant term=7 to=2")
-    assert judge([first, second], missing="restarts").verdict == "valid"
-    assert judge([first, "Test (3A): initial election ...", second]).verdict == "valid"
+    first, *second = printed("0 grant term=7 to=1; 0 grant term=7 to=2; 2 leader term=7")
+    assert judge([first, *second], missing="restarts").verdict == "valid"
+    assert judge([first, "Test (3A): initial election ...", *second]).verdict == "valid"
 
 
 @pytest.mark.parametrize(
@@ -324,7 +325,8 @@ def test_dates_and_colours_around_a_line_are_ignored(judge: Judge) -> None:
 
 
 def test_a_refusal_that_a_restart_would_explain_says_so(judge: Judge) -> None:
-    assert "--missing restarts" in judge(printed("0 commit index=3; 0 commit index=1")).assumption
+    lines = printed("0 start; 0 commit index=3; 0 commit index=1")
+    assert "--missing restarts" in judge(lines).assumption
 
 
 def test_the_command_reads_the_standard_input() -> None:

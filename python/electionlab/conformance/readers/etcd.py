@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from electionlab._util.untrusted import MAX_TEXT, check_nesting, shown
+from electionlab.conformance.readers.unread import Unread
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
@@ -50,9 +51,15 @@ def read(lines: Iterable[bytes]) -> Record:
     Raises:
         ValueError: A field has the wrong type, or there is no such line.
     """
-    reader = _Reader()
+    reader, unread = _Reader(), Unread()
+
+    def skip(line: int, text: bytes, reason: str) -> None:
+        if not text.isspace():
+            unread.add(line, text[:1000].decode(errors="replace").strip(), reason)
+
     for line, text in enumerate(lines, start=1):
         if b'"trace"' not in text or len(text) > MAX_TEXT:
+            skip(line, text, "is too long" if len(text) > MAX_TEXT else "is not tagged 'trace'")
             continue
         # Skip any text that a log collector or "go test" has put in front of the JSON.
         start = max(0, text.find(b"{"))
@@ -64,6 +71,7 @@ def read(lines: Iterable[bytes]) -> Record:
             # last line, which was cut short when the process died.
             if text.endswith(b"\n"):
                 reader.gaps.append((line, "is damaged"))
+            skip(line, text, "is damaged")
             continue
         if isinstance(row, dict) and row.get("tag") == "trace":
             try:
@@ -75,13 +83,15 @@ def read(lines: Iterable[bytes]) -> Record:
                     f"line {line}: must have an object 'event' with 'name' and 'nid', in which "
                     "'state' and 'msg' are objects and 'conf' is two lists"
                 ) from None
+        else:
+            skip(line, text, "is not tagged 'trace'")
     if not reader.events:
         raise ValueError(
             'no line has "tag":"trace" and an "event"; build go.etcd.io/raft/v3 with '
             "-tags=with_tla and set Config.TraceLogger, or describe your lines with a pattern"
         )
     servers = in_order(set(reader.names.values()))
-    record = Record("etcd", reader.events, servers, replayable=reader.replayable)
+    record = Record("etcd", reader.events, servers, replayable=reader.replayable, unread=unread)
     if len(reader.gaps) > _FEW_GAPS or reader.may_hide_restart or not reader.replayable:
         record.missing = "restarts"
     elif reader.gaps:

@@ -69,6 +69,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
             except ValueError:
                 # Skip a damaged line. The number of rows read then differs from the number in the
                 # header, so the code below marks the recorded run as incomplete.
+                if damaged := text[:1000].decode(errors="replace").strip():
+                    reader.record.unread.add(line, damaged, "is damaged")
                 continue
             if "format" in row:
                 raise ValueError("a second trace begins here; each run needs a file of its own")

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import re
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from electionlab._util import untrusted
 from electionlab._util.validation import no_such
+from electionlab.conformance.readers import tester
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
@@ -20,23 +21,41 @@ WORDS = {
     "grant": ("term", "to"), "granted": ("term", "from"), "stored": ("term",),
     "accept": ("from", "leader_term"), "commit": ("index",), "apply": ("index", "value"),
 }  # fmt: skip
-_NUMBERS = ("term", "leader_term", "index", "last_index", "last_term")
-FIELDS = ("time", "server", "what", "to", "from", "vote", "value", *_NUMBERS)
-_PLAIN = re.compile(r"(\w+)((?: +\w+=\S*)*)$")
+_NUMBERS = ("term", "leader_term", "index", "last_index", "last_term", "tally")
+FIELDS = ("time", "server", "what", "role", "to", "from", "vote", "votes", "value", *_NUMBERS)
+READY_PATTERNS = ("mit", "hashicorp")
+_RULES = ("line", "reset", "ignore", *WORDS)
+_ROLES = {
+    "f": "follower", "follower": "follower", "precandidate": "follower",
+    "pre-candidate": "follower", "c": "candidate", "candidate": "candidate", "l": "leader",
+    "leader": "leader",
+}  # fmt: skip
+_PLAIN = re.compile(rf"({'|'.join(WORDS)})(?:$|[:,]? +(?=\w+=))", re.IGNORECASE | re.ASCII)
+_PIECE = re.compile(r'"[^"]*"|[][(){}]|(?<!\S)(\w+)=')
+_PLAIN_ANYWHERE = re.compile(rf"\b(?:{'|'.join(WORDS)}) (?:term|index|to|from)=")
+_WINS = re.compile(
+    r"(?:bec[oa]m|convert|chang|switch|turn)\w* (?:\w+ ){0,3}leader\b"
+    r"|(?:->|\bis|\bam) ?(?:now |the |new )*leader\b|\bwon\b|\belected\b",
+    re.IGNORECASE,
+)
+_DENIES = re.compile(r"\b(?:not|no|never|cannot|if|whether)\b|n't|\?|\bS\d", re.IGNORECASE)
+_NUMBER = re.compile(r"[0-9]{1,30}(\.[0-9]+)?")
+_CLOCK = re.compile(r"([0-9]{1,2}):([0-9]{2}):([0-9]{2}(?:[.,][0-9]+)?)")
 _NO_VOTE = ("-1", "none", "null", "nil", "<nil>")
+#: A pattern sees only so many characters of a line, because a regular expression can be slow.
 _LONGEST_LINE = 2000
 
 Pattern = list[tuple[str, re.Pattern[str]]]
 
 
 def read_pattern(path: str | os.PathLike[str]) -> Pattern:
-    """Reads a pattern file, or the built-in pattern if the path is "mit".
+    """Reads a pattern file, or one of the `READY_PATTERNS`.
 
     Raises:
         ValueError: The file is not a pattern; the message names the line.
         OSError: The file cannot be read.
     """
-    source = Path(__file__).with_name("mit.pattern") if path == "mit" else path
+    source = Path(__file__).with_name(f"{path}.pattern") if path in READY_PATTERNS else path
     pattern, where = [], ""
     try:
         for line, text in enumerate(untrusted.read_text(source).decode().split("\n"), start=1):
@@ -55,8 +74,8 @@ def _rule(text: str) -> tuple[str, re.Pattern[str]]:
     word, _, source = (part.strip() for part in text.partition("="))
     if not source:
         raise ValueError("must have the form 'WORD = REGEX'")
-    if word not in ("line", "reset", *WORDS):
-        raise no_such("word", word, ["line", "reset", *WORDS])
+    if word not in _RULES:
+        raise no_such("word", word, _RULES)
     with warnings.catch_warnings():
         # Ignore Python's warnings about regex syntax whose meaning may change in a later version.
         warnings.simplefilter("ignore")
@@ -70,54 +89,196 @@ def _rule(text: str) -> tuple[str, re.Pattern[str]]:
 
 
 def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Record:
-    """Converts the log lines that match the pattern to events, and skips all other lines.
+    """Converts the log lines that match the pattern to events, and counts all other lines.
 
     Raises:
         ValueError: No line has the pattern's form, or a number in one is not a number.
     """
-    heads = [rule for rule in pattern if rule[0] not in WORDS]
-    phrases = [rule for rule in pattern if rule[0] in WORDS]
-    events, names = [], set()
+    reader = _Reader(pattern)
     for line, data in enumerate(lines, start=1):
-        text = data.decode(errors="replace").strip() if len(data) <= _LONGEST_LINE else ""
-        word, fields = _first_match(heads, COLOUR.sub("", text))
+        text, mark = tester.split_line(COLOUR.sub("", data.decode(errors="replace")).strip())
+        if text:
+            reader.add(line, text)
+        if mark:
+            reader.clusters.mark(line, mark)
+            reader.shown.clear()
+    return reader.finish(servers)
+
+
+class _Reader:
+    def __init__(self, pattern: Pattern) -> None:
+        self._heads = [rule for rule in pattern if rule[0] in ("line", "reset")]
+        self._phrases = [rule for rule in pattern if rule[0] in WORDS]
+        self._ignored = [regex for word, regex in pattern if word == "ignore"]
+        self.clusters = tester.Clusters()
+        self._record = Record("text", self.clusters.events, [], "events", replayable=False)
+        self._names: set[str] = set()
+        #: The term and the role that each server showed last.
+        self.shown: dict[str, tuple[int | None, str | None]] = {}
+        #: The lines that seem to be events but were not read, each with the reason.
+        self._doubts: dict[int, str] = {}
+        #: For each server, a line that seems to announce its victory. Programs often print that in
+        #: two ways, so the doubt ends if the server's next role is leader.
+        self._victories: dict[str, int] = {}
+        self._texts: dict[int, str] = {}
+
+    def add(self, line: int, text: str) -> None:
+        word, found = _first_match(self._heads, text[:_LONGEST_LINE])
         if word == "reset":
-            events.append(RaftEvent(line, NOBODY, "reset"))
-        elif "server" in fields:
-            names.add(_name(fields["server"]))
-            word, more = _meaning(phrases, fields.get("what", ""))
-            fields |= more
-            if word in WORDS and all(fields.get(name) for name in WORDS[word]):
-                e = _event(line, word, fields)
-                events.append(e)
-                names.update((e.message.sender, e.message.receiver) if e.message else ())
-    if not names:
-        raise ValueError(
-            "it is neither a state trace of etcd's raft library nor a trace of electionlab, and no "
-            "line matches the pattern (the ready one expects lines like '008258 VOTE S1 ...')"
-        )
-    record = Record("text", events, in_order(names), "events", replayable=False)
-    if servers is not None:
-        if servers < len(record.servers):
-            raise ValueError(f"servers={servers}: must be at least the {len(names)} in the log")
-        record.servers += [f"unnamed {n}" for n in range(1, servers - len(record.servers) + 1)]
-        record.voters, record.fixed = (tuple(record.servers), ()), True
-    return record
+            self.clusters.reset(line)
+            self.shown.clear()
+        elif found and found["server"]:
+            what = found["what"] or ""
+            if found.end("what") == _LONGEST_LINE:
+                what += text[_LONGEST_LINE:]
+            self._add_what(line, text, _groups(found), what)
+        elif not self._is_ignored(text):
+            reason = "does not match the rule 'line'"
+            self._record.unread.add(line, text, reason)
+            if "=" in text and _PLAIN_ANYWHERE.search(text):
+                self._doubts[line] = f"seems to hold an event, but {reason}"
+
+    def _is_ignored(self, text: str) -> bool:
+        return any(regex.match(text[:_LONGEST_LINE]) for regex in self._ignored)
+
+    def _add_what(self, line: int, text: str, head: dict[str, str], what: str) -> None:
+        server = _name(head["server"])
+        self._names.add(server)
+        if self._ignored and self._is_ignored(what):
+            return
+        word, fields, flaw = self._meaning(head, what)
+        if word:
+            self._keep(_event(line, word, fields), text)
+            return
+        reason = flaw or "matches no phrase"
+        if head.get("term", "").strip("0").isdecimal():
+            # Such a line still shows the server's term, and perhaps its role.
+            e = _event(line, "", head)
+            term, role = self.shown.get(server, (None, None))
+            if e.term != term or e.role not in (None, role):
+                self._keep(e, text)
+            reason += ", so only its term and role were read" if e.role else ", except for its term"
+        self._record.unread.add(line, text, reason, what)
+        if flaw:
+            self._doubts[line] = flaw
+        elif self.shown.get(server, (0, ""))[1] != "leader" and _announces_victory(what[:200]):
+            first = self._victories.setdefault(server, line)
+            self._doubts[first] = "seems to announce a leader, but matches no phrase"
+
+    def _meaning(self, head: dict[str, str], what: str) -> tuple[str, dict[str, str], str]:
+        """Returns a line's word and fields, or else what is wrong if it seems to be an event."""
+        flaw = ""
+        for word, more in self._readings(what):
+            fields = head | more
+            lacking = [name for name in WORDS[word] if not fields.get(name)]
+            if not lacking:
+                return word, fields, ""
+            flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
+        first, _, rest = what[:200].lower().partition(" ")
+        if not flaw and any(re.search(rf"\b{n}\b", rest) for n in WORDS.get(first, ())[:1]):
+            flaw = f"begins with {first!r}, but does not go on with field=value"
+        return "", {}, flaw
+
+    def _readings(self, what: str) -> Iterator[tuple[str, dict[str, str]]]:
+        if plain := _PLAIN.match(what):
+            yield plain[1].lower(), _pairs(what[plain.end() :])
+        start = what[:_LONGEST_LINE]
+        for word, regex in self._phrases:
+            if found := regex.match(start):
+                fields = _groups(found)
+                if len(what) > len(start):
+                    # A field that reaches the end of what the pattern saw may have been cut.
+                    fields = {n: v for n, v in fields.items() if found.end(n) < len(start)}
+                yield word, fields
+
+    def _keep(self, e: RaftEvent, text: str) -> None:
+        self.clusters.events.append(e)
+        self._texts[e.line] = text
+        self._names.update(e.names)
+        term, role = self.shown.get(e.server, (None, None))
+        if e.kind == "restart" or e.term not in (None, term):
+            term, role = e.term, None
+        self.shown[e.server] = term, e.role or role
+        if e.role and (line := self._victories.pop(e.server, 0)) and e.role == "leader":
+            del self._doubts[line]
+
+    def finish(self, servers: int | None) -> Record:
+        record = self._record
+        if not self._names:
+            raise ValueError(
+                "it is neither a state trace of etcd's raft library nor a trace of electionlab, "
+                "and no line matches the pattern (the ready one expects lines like "
+                "'008258 VOTE S1 ...')"
+            )
+        record.servers, record.tested = in_order(self._names), self.clusters.tested
+        for e in self.clusters.leftovers:
+            record.unread.add(e.line, self._texts[e.line], "comes from a killed server", e.kind)
+        if self._doubts:
+            line, flaw = min(self._doubts.items())
+            record.unread.doubt = f"line {line} {flaw}"
+            if len(self._doubts) > 1:
+                record.unread.doubt += f" ({len(self._doubts):,} lines in all have such a flaw)"
+        _find_voters(record, servers)
+        return record
 
 
-def _first_match(rules: Pattern, text: str) -> tuple[str, dict[str, str]]:
+def _find_voters(record: Record, servers: int | None) -> None:
+    """Sets each cluster's voters from its start lines, or from the option ``servers``.
+
+    The option wins, unless the start lines show clusters of different sizes.
+    """
+    clusters = record.clusters()
+    started = [tester.members(cluster.events) for cluster in clusters]
+    sizes_differ = len({len(members) for members in started if members}) > 1
+    for cluster, members in zip(clusters, started, strict=True):
+        voters = in_order(members)
+        if servers is not None and not (members and sizes_differ):
+            voters = record.servers if len(record.servers) <= servers else cluster.servers
+            if servers < len(voters):
+                raise ValueError(
+                    f"servers={servers}: must be at least the {len(voters)} in the log"
+                )
+            voters = voters + [f"unnamed {n}" for n in range(1, servers - len(voters) + 1)]
+        if voters:
+            record.members[cluster.events[0].line] = tuple(voters)
+    record.sized_by_starts = any(started) and (servers is None or sizes_differ)
+
+
+def _announces_victory(what: str) -> bool:
+    lower = what.lower()
+    hint = "leader" in lower or "won" in lower or "elected" in lower
+    return hint and bool(_WINS.search(what)) and not _DENIES.search(what)
+
+
+def _first_match(rules: Pattern, text: str) -> tuple[str, re.Match[str] | None]:
     for word, regex in rules:
         if found := regex.match(text):
-            return word, {name: value for name, value in found.groupdict().items() if value}
-    return "", {}
+            return word, found
+    return "", None
 
 
-def _meaning(phrases: Pattern, what: str) -> tuple[str, dict[str, str]]:
-    plain = _PLAIN.match(what)
-    if plain and plain[1].lower() in WORDS:
-        pairs = (pair.partition("=") for pair in plain[2].split())
-        return plain[1].lower(), {name: value for name, _, value in pairs if name in FIELDS[3:]}
-    return _first_match(phrases, what)
+def _groups(found: re.Match[str]) -> dict[str, str]:
+    return {name: value for name, value in found.groupdict().items() if value}
+
+
+def _pairs(text: str) -> dict[str, str]:
+    """Reads ``field=value`` pairs. A value may have spaces, and any text in brackets or quotes."""
+    names, depth = [], 0
+    for piece in _PIECE.finditer(text):
+        if piece[0] in "([{":
+            depth += 1
+        elif piece[0] in ")]}":
+            depth = max(0, depth - 1)
+        elif piece[1] and not depth:
+            names.append(piece)
+    fields: dict[str, str] = {}
+    for name, end in zip(names, [*(n.start() for n in names[1:]), len(text)], strict=False):
+        value = text[name.end() : end].strip()
+        if name[1] not in ("value", "votes"):
+            value = value.partition(" ")[0].rstrip(",;.")
+        if value and name[1] in FIELDS[3:]:
+            fields.setdefault(name[1], value)
+    return fields
 
 
 def _name(text: str) -> str:
@@ -135,8 +296,12 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
             numbers[name] = max(0, int(value))
     e = RaftEvent(line, _name(fields["server"]), term=numbers.get("term"))
     e.last, e.last_term = numbers.get("last_index"), numbers.get("last_term")
-    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", fields.get("time", "")):
-        e.time = float(fields["time"])
+    e.time = _time(fields.get("time", ""))
+    if e.term and "role" in fields:
+        e.role = _ROLES.get(fields["role"].lower().removeprefix("state"))
+    if word in ("candidate", "leader"):
+        e.tally = numbers.get("tally")
+        e.counted = tuple(map(_name, re.findall(r"[^][(){}\s,;]+", fields.get("votes", ""))))
     if (vote := fields.get("vote")) and vote.lower() not in _NO_VOTE:
         e.vote = _name(vote)
     elif vote:
@@ -150,7 +315,7 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         e.kind, e.vote = "send", None
         e.message = Message("VoteReply", e.server, peer, numbers["term"], True)
     elif word == "granted":
-        e.kind, e.term = "receive", None
+        e.kind, e.term, e.role = "receive", None, None
         e.message = Message("VoteReply", peer, e.server, numbers["term"], True)
     elif word == "accept":
         e.kind = "receive"
@@ -161,6 +326,15 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         e.kind, e.detail = word, (numbers["index"], fields["value"])
     elif word == "stored":
         e.kind = word
-    else:
+    elif word:
         e.role = word
     return e
+
+
+def _time(text: str) -> float | None:
+    """Reads a plain number as it is, and a time of day as seconds."""
+    if _NUMBER.fullmatch(text):
+        return float(text)
+    if clock := _CLOCK.search(text):
+        return 3600 * int(clock[1]) + 60 * int(clock[2]) + float(clock[3].replace(",", "."))
+    return None

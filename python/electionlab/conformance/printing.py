@@ -1,0 +1,198 @@
+"""Finds flaws of the printing that make a correct Raft look wrong in a text log.
+
+Each function here looks for the signs of one flaw. If it finds them, it returns the cluster as it
+would be without that flaw. A violation that then goes away proves nothing about the Raft.
+"""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from electionlab.conformance.record import RaftEvent, Record
+from electionlab.conformance.rules import BrokenRuleError
+
+
+class Flaw(NamedTuple):
+    """A suspected flaw of the printing.
+
+    Attributes:
+        cause: The flaw and its cure, as a clause that can follow "however,".
+        events: The cluster's events without the flaw.
+        missing: What these events may leave out at least; see `electionlab.conform`.
+    """
+
+    cause: str
+    events: list[RaftEvent]
+    missing: str = "nothing"
+
+
+class _Case(NamedTuple):
+    """A violation in one ``cluster`` of the whole ``record``."""
+
+    record: Record
+    cluster: Record
+    broken: BrokenRuleError
+
+
+def flaws(
+    record: Record, cluster: Record, broken: BrokenRuleError, guess_restarts: bool
+) -> Iterator[Flaw]:
+    """Yields the flaws of which one cluster of a text log shows signs.
+
+    ``guess_restarts`` is false if the user has said whether restarts may be missing.
+    """
+    finders: list[Callable[[_Case], Flaw | None]] = [_early_lines, _killed_servers, _spaced_values]
+    for find in [*finders, _unprinted_restarts] if guess_restarts else finders:
+        if flaw := find(_Case(record, cluster, broken)):
+            yield flaw
+
+
+def _grants(e: RaftEvent) -> tuple[str, int] | None:
+    """Returns the candidate and the term, if the event is the grant of a vote."""
+    m = e.message
+    return (m.receiver, m.term) if m and e.kind == "send" and m.kind == "VoteReply" else None
+
+
+def _early_lines(case: _Case) -> Flaw | None:
+    """Finds candidate or grant lines that show the old term in most of the elections won."""
+    events = case.cluster.events
+    won = {(e.server, e.term) for e in events if e.role == "leader" and e.term}
+    ran = {(e.server, e.term) for e in events if e.role == "candidate"}
+    granted = set(filter(None, map(_grants, events)))
+
+    def early(shown: set[tuple[str, int | None]] | set[tuple[str, int]]) -> bool:
+        before = sum((s, term - 1) in shown and (s, term) not in shown for s, term in won)
+        return before > sum(election in shown for election in won)
+
+    cure = "line seems to be printed before the term is raised, so print it after the change"
+    if early(ran):
+        raised = [
+            dataclasses.replace(e, term=e.term + 1, vote=None)
+            if e.role == "candidate" and e.term is not None and not e.message
+            else e
+            for e in events
+        ]
+        return Flaw(f"the candidate {cure}", raised)
+    if early(granted):
+        return Flaw(f"the grant {cure}", [e for e in events if not _grants(e)], "events")
+    return None
+
+
+def _killed_servers(case: _Case) -> Flaw | None:
+    """Finds lines that continue the terms of a server's killed instance, and that nobody answers.
+
+    A killed instance is cut off from the network. It can only keep its role, or run for election in
+    one term after another.
+    """
+    if not case.record.tested:
+        return None
+    events = case.cluster.events
+    answered = set(filter(None, map(_grants, events)))
+    answered |= {(m.sender, m.term) for e in events if (m := e.message) and e.kind == "receive"
+                 and m.kind != "VoteReply"}  # fmt: skip
+    ran = {(e.server, e.term) for e in events if e.role == "candidate"}
+    #: For each server, the (term, role) in which its killed instances were last seen.
+    killed: dict[str, set[tuple[int, str | None]]] = collections.defaultdict(set)
+    alive: dict[str, tuple[int, str | None]] = {}
+    reached = 0  # the highest term of the previous cluster
+
+    def see(e: RaftEvent) -> None:
+        if e.kind == "restart" and e.server in alive:
+            killed[e.server].add(alive.pop(e.server))
+        if e.term:
+            term, role = alive.get(e.server, (0, None))
+            alive[e.server] = e.term, e.role or (role if term == e.term else None)
+
+    for e in case.record.events:
+        if e.line >= events[0].line:
+            break
+        if e.kind == "reset" and alive:
+            reached = max(term for term, _ in alive.values())
+            while alive:
+                server, state = alive.popitem()
+                killed[server].add(state)
+        see(e)
+    # The next term that each line's server shows, apart from the line's own term.
+    next_term: dict[RaftEvent, int] = {}
+    ahead: dict[str, tuple[int, int]] = {}
+    for e in reversed(events):
+        if e.term:
+            term, other = ahead.get(e.server, (e.term, e.term))
+            ahead[e.server] = e.term, other if term == e.term else term
+            next_term[e] = ahead[e.server][1]
+    suspects, highest = set(), 0
+    for e in events:
+        states, term = killed[e.server], e.term
+        if term and not e.message and e.kind != "restart":
+            runs = e.role == "candidate" and (e.server, term) not in answered
+            stays = any(term == old and e.role in (None, role) for old, role in states)
+            goes_on = runs and any(old < term <= max(old, reached) + 1 for old, _ in states)
+            own = alive.get(e.server, (0, None))
+            out_of_place = (
+                term > highest + 1
+                or next_term[e] < term
+                or (term < own[0] and (stays or e.role == "candidate"))
+                or (e.role == "leader" and own != (term, "candidate") and bool(ran))
+            )
+            if (stays or goes_on) and out_of_place and own != (term, e.role or own[1]):
+                suspects.add(e)
+                states.add((term, e.role))
+                continue
+        see(e)
+        highest = max(highest, term or 0)
+    if not suspects:
+        return None
+    involved = [e for e in suspects if e.line in (case.broken.line, case.broken.earlier)]
+    first = min(involved or suspects, key=lambda e: e.line)
+    cause = (
+        f"line {first.line} seems to come from an instance of server {first.server} that the "
+        "tester has killed, so print nothing once rf.killed() is true"
+    )
+    return Flaw(cause, [e for e in events if e not in suspects])
+
+
+def _spaced_values(case: _Case) -> Flaw | None:
+    """Finds applied values whose end is unclear, because they have spaces and no brackets."""
+
+    def unclear(e: RaftEvent) -> bool:
+        return e.kind == "apply" and " " in e.detail[1] and e.detail[1][-1] not in ")]}\"'"
+
+    events = [e for e in case.cluster.events if not unclear(e)]
+    if len(events) == len(case.cluster.events):
+        return None
+    cause = "the words after a value may not belong to it, so put each value in quotes or brackets"
+    return Flaw(cause, events)
+
+
+def _unprinted_restarts(case: _Case) -> Flaw | None:
+    """Finds a loss of state that is normal in a restart, in a log that shows no start at all."""
+    if any(e.kind == "restart" for e in case.record.events):
+        return None
+    events, broken = case.cluster.events, case.broken
+    if broken.rule == "term_never_decreases":
+        terms: dict[str, int] = {}
+        fallen = set()
+        for e in events:
+            if e.term is not None and e.term < terms.setdefault(e.server, 0):
+                fallen.add(e.server)
+            terms[e.server] = max(terms.get(e.server, 0), e.term or 0)
+        if len(fallen) > 1:
+            cause = (
+                "several servers go back, so a new cluster may begin there; print start at every "
+                "start, and give the pattern a rule 'reset'"
+            )
+            return Flaw(cause, [e for e in events if e.line < broken.line], "events")
+    # A commit index is never stored, and a killed server often runs for election once more. In
+    # contrast, a server stores a vote or a term that it has from another server at once.
+    unstored = broken.rule == "commit_never_decreases" or (
+        broken.rule in ("term_never_decreases", "one_vote_per_term")
+        and any(e.line == broken.earlier and e.role == "candidate" for e in events)
+    )
+    cause = (
+        "a restart would explain this and the log shows no start at all, so print start at every "
+        "start, or pass --missing events if no server restarted"
+    )
+    return Flaw(cause, events, "restarts") if unstored else None

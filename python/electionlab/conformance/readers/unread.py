@@ -1,0 +1,52 @@
+"""Counts the lines of a record that its reader did not understand."""
+
+from __future__ import annotations
+
+import dataclasses
+
+from electionlab._util import untrusted
+
+_NO_DIGITS = str.maketrans("", "", "0123456789")
+#: Lines are alike if their first characters differ only in digits.
+_COMPARED = 48
+
+
+@dataclasses.dataclass(slots=True)
+class UnreadLines:
+    """Similar lines that were not understood.
+
+    Attributes:
+        count: How many there are.
+        line: The number of the first one.
+        text: The text of the first one.
+        reason: Why they were not understood.
+    """
+
+    count: int
+    line: int
+    text: str
+    reason: str
+
+
+class Unread:
+    """The lines that were not understood, grouped by their wording.
+
+    Attributes:
+        doubt: Names the first line that seems to be an event, but could not be read. Such a line
+            may hide a violation. It is "" if there is none.
+    """
+
+    def __init__(self) -> None:
+        self.groups: dict[tuple[str, str], UnreadLines] = {}
+        self.doubt = ""
+
+    def add(self, line: int, text: str, reason: str, wording: str = "") -> None:
+        """Counts a line. ``wording`` is the part by which it is grouped, if that is not all."""
+        key = reason, (wording or text)[: 2 * _COMPARED].translate(_NO_DIGITS)[:_COMPARED]
+        if key not in self.groups:
+            self.groups[key] = UnreadLines(0, line, untrusted.shown(text, 200), reason)
+        self.groups[key].count += 1
+
+    def commonest(self) -> list[UnreadLines]:
+        """Returns the groups, with the largest first."""
+        return sorted(self.groups.values(), key=lambda group: -group.count)
