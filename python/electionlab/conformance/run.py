@@ -455,7 +455,8 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     unread = record.unread.commonest()
     about: dict[str, Any] = {
         "kinds": coverage.kinds(record), "unchecked": coverage.unchecked(record, missing),
-        "unread_lines": sum(group.count for group in unread), "unread": tuple(unread[:_UNREAD_KEPT]),
+        "unread_lines": sum(group.count for group in unread),
+        "unread": tuple(unread[:_UNREAD_KEPT]),
         "events": len(lines), "format": record.format, "missing": missing, "_record": record,
         "assumption": _assumption(record, asked, found),
     }  # fmt: skip

@@ -74,7 +74,7 @@ def _judge_no_quorum(answer: list[str]) -> Judgement:
 def _refuted(result: Conformance) -> Judgement:
     """Says which other rule the log breaks, or else which unrecorded votes make it valid."""
     if result.verdict == "unknown" and not result.rule:
-        return wrong("these events say too little about terms and votes to break any rule.")
+        return wrong("these events break no rule, because they show too little about the votes.")
     if result.rule:
         return wrong(f"line {result.line} breaks {result.rule} instead: {result.sentence}.")
     return wrong("; ".join([result.sentence, *result.explanation]) + ".")
