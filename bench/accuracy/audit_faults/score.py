@@ -115,6 +115,8 @@ def _error_ms(fault: Record, entries: Sequence[Record]) -> float | None:
     """Compares the first outage with the time from the injection to the election."""
     if not entries or CAUSES[fault["fault"]] in ("timeout", "disrupted"):
         return None  # the leader keeps working for an unknown time after such a fault begins
+    if entries[0]["without_leader_ms"] is None:
+        return None
     true = first_time(entries[0]["at"]) - fault["began"]
     return float(entries[0]["without_leader_ms"] - 1e3 * true)
 

@@ -286,7 +286,9 @@ def _reported_stall(case: Incident) -> Verdict | None:
         # Give no verdict, because either a slow disk or a pause may have caused this stall. etcd
         # logs a disk sync only if it takes at least a second, and this stall was shorter.
         return None
-    length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
+    length = seconds(stall.at - began)
+    if case.settings.source != "assumed":
+        length += f" (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
         what = "A disk sync" if sync else "The loop that writes to disk"
         text = f"{what} blocked the heartbeats of {case.name} for {length}"

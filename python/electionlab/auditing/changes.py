@@ -55,6 +55,7 @@ class Change:
         sentence: The cause in words. For "unknown", it says what would settle the question.
         evidence: The log lines that support the cause.
         failover_warning: A warning if the change took longer than a simulated failover, or "".
+        all_down: Whether all members whose logs were given were down at the same time.
     """
 
     at: datetime.datetime
@@ -67,6 +68,7 @@ class Change:
     sentence: str
     evidence: tuple[Evidence, ...]
     failover_warning: str
+    all_down: bool = False
 
     @property
     def outage(self) -> str:

@@ -29,13 +29,17 @@ CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
 class Verdict:
     """The cause of a leader change, with an explanation and the log lines that support it.
 
-    ``began`` is the time at which the old leader failed, or None if the logs do not show it.
+    ``began`` is the time at which the old leader failed, or None if the logs do not show it. If
+    ``timed`` is false, it is only the earliest possible time. ``restarts`` holds the members'
+    starts if all of them were down.
     """
 
     cause: str
     text: str
     evidence: Sequence[LogEvent | None]
     began: float | None = None
+    restarts: Sequence[LogEvent] = ()
+    timed: bool = True
 
 
 class Incident:

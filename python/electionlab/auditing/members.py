@@ -23,6 +23,7 @@ _SERVER = re.compile(
 )
 _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
+_LOOPBACK = ("localhost", "127.0.0.1", "[::1]")
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
 #: Some log lines do not say which member wrote them. The audit then takes the author from a later
@@ -45,6 +46,8 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
         ValueError: The files are not the logs of one cluster.
     """
     form, notes = _format_of(logs)
+    if form is ZOOKEEPER:
+        _drop_strangers(logs)
     events = [event for log in logs for event in log.events.get(form, ())]
     names, known = _resolve_addresses(events) if form is HASHICORP else ({}, set())
     pieces = [piece for log in logs for piece in _pieces(log.events.get(form, []))]
@@ -73,6 +76,8 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
         record.names = _etcd_names(record)
     record.members.sort(key=record.name)
     record.size = _size(record)
+    if form is HASHICORP:
+        _count_each_once(record, known)
     _check_one_cluster(record)
     return record
 
@@ -103,6 +108,35 @@ def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
     return next(iter(found or [form for log in logs for form in log.events])), notes
 
 
+def _drop_strangers(logs: Sequence[Log]) -> None:
+    """Drops ZooKeeper's lines about broken connections from something that is not a member.
+
+    ZooKeeper takes the first bytes on its election port for a server id, even if a port scanner or
+    a health check sent them. Real ids are normally at most 255, or appear in other lines too.
+    """
+    lists = [log.events.get(ZOOKEEPER, []) for log in logs]
+    real = {""} | {event.member for events in lists for event in events}
+    real |= {e.peer for events in lists for e in events if e.kind != "link"}
+    for events in lists:
+        events[:] = [
+            e for e in events if e.peer in real or (e.peer.isdecimal() and int(e.peer) < 256)
+        ]
+
+
+def _count_each_once(record: ClusterLog, known: set[str]) -> None:
+    """Corrects the members if some call themselves by an address that their peers do not use."""
+    configured = {id for e in record.all("start config") for id, _ in _SERVER.findall(e.text)}
+    strangers, silent = set(record.logs) - known, configured - set(record.logs)
+    if strangers and silent and len(configured) > 1:
+        record.size = min(record.size, len(configured))
+        if len(strangers) >= len(silent):
+            record.members = [member for member in record.members if member not in silent]
+        record.notes.append(
+            f"The logs of {record.called(*strangers)} could not be matched to the configured "
+            f"servers {record.called(*silent)}, so one member may appear under two names."
+        )
+
+
 def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[str]]:
     """Replaces each server address in the hashicorp/raft events with that server's id.
 
@@ -116,6 +150,11 @@ def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[
             member := _ID_FIELD.search(event.text)
         ):
             ids[address[1]] = member[1]
+    # One line may say "localhost" where another says "127.0.0.1".
+    for address, id in list(ids.items()):
+        host, _, port = address.rpartition(":")
+        for other in _LOOPBACK * (host in _LOOPBACK):
+            ids.setdefault(f"{other}:{port}", id)
     servers = (_NAMED.match(event.detail) for event in events if event.kind == "server")
     names = {ids.get(named[2], named[2]): named[1] for named in servers if named}
     for event in events:

@@ -213,9 +213,11 @@ def slow(case: Incident) -> Verdict | None:
     if not late:
         return None
     asked, delay = max(late, key=lambda pair: pair[1])
+    known = case.settings.source != "assumed"
+    length = f" of {seconds(case.settings.lease or case.timeout)}" * known
     text = (
-        f"Messages kept arriving but took {seconds(delay)} or more, so the timeout of "
-        f"{seconds(case.settings.lease or case.timeout)} is too short for this network"
+        f"Messages kept arriving but took {seconds(delay)} or more, so the timeout{length} is too "
+        "short for this network"
     )
     return Verdict("timeout", text, [case.first_suspicion, case.exit, asked])
 

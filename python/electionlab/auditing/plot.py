@@ -15,6 +15,7 @@ from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
 
 from electionlab.auditing.changes import Change
+from electionlab.auditing.to_trace import NO_LOG
 from electionlab.logs.lines import utc
 from electionlab.plot import sizes, style
 from electionlab.traces.observed import ObservedTrace
@@ -34,6 +35,7 @@ def plot_changes(
 ) -> Axes:
     """Draws the members' roles against UTC time, and shades the periods without a leader."""
     ax = trace.plot_roles(ax=ax, title=title)
+    _blank_unknown_roles(ax, trace)
     began = trace.system["began"]
     rows = 1 if len(changes) <= 3 else 3
     for place, change in enumerate(changes):
@@ -55,6 +57,16 @@ def plot_changes(
     ax.set_xticks([(at.timestamp() - began) * 1e3 for at in ticks], labels=labels)
     ax.xaxis.label.set_text(f"UTC, {first:%Y-%m-%d} (shaded: no working leader)")
     return ax
+
+
+def _blank_unknown_roles(ax: Axes, trace: ObservedTrace) -> None:
+    """Removes the follower bars of members without a log, because a trace has no role "unknown"."""
+    names = trace.recipe["observed"].get("names", ())
+    blank = {lane for lane, name in enumerate(names) if name.endswith(NO_LOG)}
+    for bars in ax.collections:
+        if bars.get_gid() == "role-follower":
+            paths = bars.get_paths()
+            paths[:] = [p for p in paths if round(p.get_extents().intervaly.mean()) not in blank]  # type: ignore[index]
 
 
 def png_of(plot: Callable[..., Axes], members: int) -> bytes:

@@ -6,6 +6,7 @@ import collections
 import dataclasses
 import importlib.util
 import os
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
@@ -15,6 +16,7 @@ from electionlab.auditing.changes import Change, Member, iso, wrapped
 from electionlab.auditing.html_report import report_of
 from electionlab.auditing.timeline import seconds
 from electionlab.auditing.to_trace import Views
+from electionlab.auditing.warning_signs import WarningSign, by_member
 from electionlab.traces.observed import ObservedTrace
 
 if TYPE_CHECKING:
@@ -29,8 +31,11 @@ _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence"
 _MAX_DRAWN = 100
 _SOURCES = {
     "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
-    "assumed": "assumed; set it with --election-timeout",
 }  # fmt: skip
+
+
+def _bullets(title: str, texts: Iterable[str]) -> str:
+    return "\n".join([title, *(line for text in texts for line in wrapped(text, "- "))])
 
 
 @explained
@@ -46,8 +51,10 @@ class Audit:
         heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime).
         settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
         crash_failover_ms: The 1st and 99th percentile of the simulated failover time after a crash
-            with these settings, or None if they cannot be simulated.
+            with these settings, or None if they are assumed or cannot be simulated.
         notes: What was missing or odd in the logs.
+        warning_signs: The signs of trouble in each member's log, also if the leader stayed.
+        next_steps: What to do next, as sentences.
     """
 
     system: str
@@ -58,6 +65,8 @@ class Audit:
     settings_source: str
     crash_failover_ms: tuple[int, int] | None
     notes: tuple[str, ...]
+    warning_signs: tuple[WarningSign, ...]
+    next_steps: tuple[str, ...]
     _views: Views = dataclasses.field(compare=False)
 
     @property
@@ -72,9 +81,12 @@ class Audit:
     @property
     def remarks(self) -> list[str]:
         """The report's sentences about the timeout, the failover time and the clock offsets."""
+        timeout = seconds(self.election_timeout_ms / 1e3)
         found = [
-            f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
-            f"({_SOURCES[self.settings_source]})."
+            "Election timeout: not in these logs, so durations that depend on it are left out. The "
+            f"causes assume {timeout}; set it with --election-timeout."
+            if self.settings_source == "assumed"
+            else f"Election timeout: {timeout} ({_SOURCES[self.settings_source]})."
         ]
         if self.crash_failover_ms:
             low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
@@ -95,7 +107,13 @@ class Audit:
     def __str__(self) -> str:
         about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
         head = "\n".join(line for text in about for line in wrapped(text, ""))
-        return "\n\n".join([head, *map(str, self.changes)])
+        return "\n\n".join([head, *map(str, self.changes), *self._ending()])
+
+    def _ending(self) -> Iterator[str]:
+        if signs := by_member(self.warning_signs, self.members):
+            rows = (f"{name}: {text}" for name, texts in signs.items() for text in texts)
+            yield _bullets("Warning signs:", rows)
+        yield _bullets("What to do next:", self.next_steps)
 
     def __repr__(self) -> str:
         return f"<Audit of {self.headline}>"
@@ -105,6 +123,7 @@ class Audit:
         return {name: value for name, value in vars(self).items() if name != "_views"} | {
             "members": [dataclasses.asdict(member) for member in self.members],
             "changes": [change.summary() for change in self.changes],
+            "warning_signs": [sign.summary() for sign in self.warning_signs],
         }
 
     def to_frame(self) -> pd.DataFrame:
@@ -158,7 +177,10 @@ class Audit:
             from electionlab.auditing.plot import png_of
 
             png = png_of(self.plot, len(self.members))
-        page = report_of(self.headline, self.remarks, self.notes, png, self.changes)
+        signs = by_member(self.warning_signs, self.members)
+        page = report_of(
+            self.headline, self.remarks, self.notes, png, self.changes, signs, self.next_steps
+        )
         path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import dataclasses
 import itertools
 import math
 import os
@@ -12,6 +14,7 @@ from pathlib import Path
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import log_blocks, shown
 from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
+from electionlab.auditing.all_down import with_outage_of_all
 from electionlab.auditing.causes import after_unseen_leader, judge
 from electionlab.auditing.changes import Change, Evidence, Member, iso
 from electionlab.auditing.clocks import Clock, align
@@ -19,11 +22,13 @@ from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
 from electionlab.auditing.members import MAX_MEMBERS, record_of
 from electionlab.auditing.mixed_clusters import check_one_history, consistency_notes
+from electionlab.auditing.next_steps import next_steps
 from electionlab.auditing.result import Audit
 from electionlab.auditing.settings import Settings, expected_failover, settings_at, settings_of
 from electionlab.auditing.terms import Term, complete, terms_of
 from electionlab.auditing.timeline import ClusterLog, seconds, time_of
 from electionlab.auditing.to_trace import Views
+from electionlab.auditing.warning_signs import warning_signs
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.lines import utc
@@ -92,10 +97,13 @@ def audit(
     terms = terms_of(record)
     cases = list(_incidents(record, terms, settings, clocks))
     expected = expected_failover(record.form, settings, record.size)
+    listed = tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members)
+    changes = tuple(itertools.starmap(_change, cases))
+    signs = tuple(warning_signs(record, logs))
     return Audit(
         system=record.form.name,
-        members=tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members),
-        changes=tuple(itertools.starmap(_change, cases)),
+        members=listed,
+        changes=changes,
         election_timeout_ms=round(settings.timeout * 1e3, 3),
         heartbeat_ms=round(settings.heartbeat * 1e3, 3),
         settings_source=settings.source,
@@ -103,6 +111,8 @@ def audit(
         if expected
         else None,
         notes=(*record.notes, *_about_logs(record), *_about_terms(record, terms)),
+        warning_signs=signs,
+        next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed")),
         _views=Views(record, cases),
     )
 
@@ -141,7 +151,7 @@ def _incidents(
                 later_case = Incident(record, Term(0, "", None), new.began, span, settings, error)
                 yield later_case, after_unseen_leader(case)
             else:
-                yield case, judge(case)
+                yield case, with_outage_of_all(case, judge(case))
 
 
 def _change(case: Incident, verdict: Verdict) -> Change:
@@ -156,10 +166,10 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
     warning = ""
     expected = expected_failover(record.form, case.settings, record.size)
-    if expected and took > 1.15 * expected[1] + case.slack and verdict.cause != "quorum":
-        assumed = case.settings.source == "assumed"
+    waited = verdict.cause == "quorum" or verdict.restarts
+    if expected and took > 1.15 * expected[1] + case.slack and not waited:
         warning = (
-            f"With {'the assumed' if assumed else 'your'} settings an election after a crash takes "
+            "With your settings an election after a crash takes "
             f"{seconds(expected[0])} to {seconds(expected[1])}; this one took {seconds(took)}, "
             "so look for a second cause."
         )
@@ -169,13 +179,31 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         from_=record.name(case.old) or None,
         to=record.name(case.new),
         term=case.won.term,
-        without_leader_ms=round(took * 1e3),
+        without_leader_ms=round(took * 1e3) if _is_timed(case, verdict) else None,
         estimated=verdict.began is None or case.won.coarse,
         cause=verdict.cause,
         sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
         evidence=tuple(_evidence(record, e) for e in sorted(lines.values(), key=time_of)),
         failover_warning=warning,
+        all_down=bool(verdict.restarts),
     )
+
+
+def _is_timed(case: Incident, verdict: Verdict) -> bool:
+    """Whether the logs show when the old leader failed, without the help of a guessed timeout."""
+    if case.settings.source != "assumed" or not verdict.timed:
+        return verdict.timed
+    if verdict.began is None:
+        return False
+    # The rules also use the timeout to choose among lines, so see whether another guess moves the
+    # failure. Clusters that do not keep the default mostly have up to five times as much.
+    other = copy.copy(case)
+    other.timeout *= 5
+    other.settings = dataclasses.replace(case.settings, timeout=other.timeout)
+    second = with_outage_of_all(other, judge(other))
+    if second.cause != verdict.cause or second.began is None:
+        second = verdict
+    return abs(other.failed_at(second) - case.failed_at(verdict)) < 0.05
 
 
 def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:

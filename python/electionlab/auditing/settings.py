@@ -54,7 +54,9 @@ def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | No
     if record.form is ETCD:
         pre_vote = any(event.detail for event in record.all("candidate"))
         stated, beat = logged("election"), heartbeat or logged("heartbeat")
-        wait = timeout or stated or 10 * (beat or 0.1)
+        # k3s starts its embedded etcd with five times etcd's default intervals.
+        k3s = any(" k3s[" in event.source for event in record.all("follower candidate fsync")[:9])
+        wait = timeout or stated or 10 * (beat or (0.5 if k3s else 0.1))
         found = Settings(wait, beat or wait / 10, "logged" if stated else "assumed", pre_vote)
     elif record.form is HASHICORP:
         found = _hashicorp(record, timeout)
@@ -125,9 +127,11 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
 def expected_failover(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
     """Simulates leader crashes with a cluster's settings, and returns the range of failover times.
 
-    The range is the 1st and the 99th percentile, in seconds. Returns None if the settings or the
-    cluster's size are outside the limits of the simulation.
+    The range is the 1st and the 99th percentile, in seconds. Returns None if the timeout is only
+    assumed, or if the settings or the cluster's size are outside the limits of the simulation.
     """
+    if settings.source == "assumed":
+        return None
     timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
     if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):
         return None

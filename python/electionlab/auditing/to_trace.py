@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterator, Sequence
 
+from electionlab.auditing.all_down import RUNNING
 from electionlab.auditing.incident import Incident, Verdict
 from electionlab.auditing.timeline import ClusterLog, time_of
 from electionlab.logs.events import LogEvent
@@ -12,6 +13,8 @@ from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.traces.observed import ObservedTrace, Recorder
 
+#: Follows the name of a member whose log was not given.
+NO_LOG = " (no log)"
 _PROTOCOLS = {ETCD: "raft", HASHICORP: "raft", ZOOKEEPER: "zab"}
 _AWAY = {"crash": "down", "pause": "paused", "resume": "", "start": ""}
 _MESSAGES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
@@ -39,7 +42,7 @@ class Views:
         recorder = Recorder(
             _PROTOCOLS[record.form], max(1, len(record.members)),
             {"server": record.form.name, "began": start}, messages=_MESSAGES.values(),
-            names=[record.called(m) + " (no log)" * (m not in record.logs) for m in record.members],
+            names=[record.called(m) + NO_LOG * (m not in record.logs) for m in record.members],
         )  # fmt: skip
         nodes = {member: node for node, member in enumerate(record.members, start=1)}
         for member in record.members:
@@ -59,6 +62,9 @@ class Views:
         """
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
+            if any(start.member == member for start in verdict.restarts):
+                last = self.record.log(member).last(RUNNING, before=verdict.restarts[0].at)
+                yield LogEvent("crash", max(failed, last.at + 1e-6 if last else failed))
             if member == case.new:
                 yield LogEvent("leader", case.elected, term=case.won.term)
             if member == case.old:

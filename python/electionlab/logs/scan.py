@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator
 from electionlab._util.untrusted import UntrustedFileError
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
-from electionlab.logs.lines import first_time
+from electionlab.logs.lines import duration, first_time
 
 #: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
 #: `KEPT` of them. It starts counting again when the server starts or the leader changes.
@@ -27,6 +27,10 @@ _TURNING_POINTS = {"follows", "follower", "start"}
 #: maximum number of such resets between two leader changes. It limits memory use if a member
 #: restarts endlessly.
 _MAX_TURNS = 20
+_STALLS = {"fsync", "late", "pause"}
+_STALL_LENGTH = re.compile(
+    rb"(?:took|exceeded-duration|timeout for|duration of|approximately)\W{1,6}(\d[\d.hmnus]*)"
+)
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
@@ -46,7 +50,8 @@ class Log:
     began: float = 0.0
     empty: bool = True
     damage: str = ""
-    thinned: bool = False
+    #: The kinds of event of which lines may have been dropped.
+    thinned: set[str] = dataclasses.field(default_factory=set)
 
 
 def scan(name: str, blocks: Iterable[bytes]) -> Log:
@@ -67,7 +72,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
     except UntrustedFileError as error:
         log.damage = str(error)
     log.events = {form: scanner.finish() for form, scanner in scanners.items()}
-    log.thinned = any(scanner.thinned for scanner in scanners.values())
+    log.thinned = {kind for scanner in scanners.values() for kind in scanner.thinned}
     return log
 
 
@@ -82,11 +87,13 @@ class _Scanner:
         self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
             lambda: collections.deque(maxlen=KEPT)
         )
-        self._turning, self._winning, self._naming_leader = (
+        self._turning, self._winning, self._naming_leader, self._stalls = (
             {word for word, rules in form.rules.items() if kinds & {rule.kind for rule in rules}}
-            for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"})
+            for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"}, _STALLS)
         )
-        self._turns, self.thinned = 0, False
+        self._turns = 0
+        self.thinned: set[str] = set()
+        self._longest: dict[str, tuple[float, _Hit]] = {}
         self._news: dict[str, bytes] = {}
 
     def read(self, block: bytes, first_line: int) -> None:
@@ -105,7 +112,10 @@ class _Scanner:
                 self._counts[word] += 1
                 self._parse(*hit)
             else:
-                self._held[word].append(hit)
+                held = self._held[word]
+                if len(held) == KEPT and word in self._stalls:
+                    self._keep_if_longest(held[0])
+                held.append(hit)
 
     def finish(self) -> list[LogEvent]:
         self._release()
@@ -140,9 +150,20 @@ class _Scanner:
         self._news[word] = found[1]
         return True
 
+    def _keep_if_longest(self, hit: _Hit) -> None:
+        """Saves the longest stall among the lines that are dropped, without parsing them."""
+        found = _STALL_LENGTH.search(hit[2])
+        length = duration(found[1].decode(errors="replace")) if found else 0.0
+        if length > self._longest.get(hit[1], (0.0,))[0]:
+            self._longest[hit[1]] = (length, hit)
+
     def _release(self) -> None:
-        for hits in self._held.values():
-            self.thinned |= len(hits) == KEPT
+        for _, hit in self._longest.values():
+            self._parse(*hit)
+        self._longest.clear()
+        for word, hits in self._held.items():
+            if len(hits) == KEPT:
+                self.thinned.update(rule.kind for rule in self._form.rules[word])
             for hit in hits:
                 self._parse(*hit)
         self._held.clear()

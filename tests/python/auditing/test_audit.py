@@ -75,7 +75,9 @@ def test_the_audit_names_the_injected_faults(name: str) -> None:
         change = next(change for change in whole(name).changes if change.term > int(term))
         assert change.cause == LOOK_ALIKE.get((name.split("-")[0], fault), TRUE_CAUSES[fault]), row
         assert change.from_ in (leader, f"member{leader}")
-        if change.cause not in ("timeout", "disrupted"):  # those faults take effect later
+        if change.without_leader_ms is None:
+            assert whole(name).settings_source == "assumed", row
+        elif change.cause not in ("timeout", "disrupted"):  # those faults take effect later
             error = change.at.timestamp() - float(began) - change.without_leader_ms / 1e3
             assert abs(error) < (1.5 if change.estimated else 0.6), row
 
@@ -419,5 +421,5 @@ def test_a_longer_log_needs_no_more_parsing_or_memory(
         el.audit(tmp_path / "log")
         peaks.append(tracemalloc.get_traced_memory()[1])
         tracemalloc.stop()
-        assert len(parsed) == 2 * scan.KEPT
+        assert len(parsed) == 2 * scan.KEPT + 1  # the first, the last and the longest
     assert peaks[1] < 1.2 * peaks[0]
