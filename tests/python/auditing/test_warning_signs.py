@@ -90,12 +90,12 @@ def test_no_duration_rests_on_a_guessed_timeout(name: str, tmp_path: Path) -> No
     files = replaced(files_of(name), '.*: election = .*|"election-timeout":"1s",', "")
     audit = audit_of(files, tmp_path)
     assert (audit.settings_source, audit.crash_failover_ms) == ("assumed", None)
-    for change, true in zip(audit.changes, whole(name).changes, strict=True):
-        assert change.without_leader_ms in (None, *[true.without_leader_ms] * (not true.estimated))
+    given = el.audit(tmp_path, election_timeout_ms=1200, heartbeat_ms=100)
+    for change, other in zip(audit.changes, given.changes, strict=True):
+        assert change.without_leader_ms in (None, other.without_leader_ms)
         assert not change.failover_warning
         assert "1.0 s)" not in change.sentence
     assert any(change.without_leader_ms for change in audit.changes)
-    given = el.audit(tmp_path, election_timeout_ms=1000)
     assert all(change.without_leader_ms is not None for change in given.changes)
 
 
