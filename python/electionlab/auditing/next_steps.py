@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable, Iterator, Sequence
 
 from electionlab.auditing.changes import Change, Member
@@ -56,30 +57,23 @@ def next_steps(
 
 def _after_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Iterator[str]:
     """Yields the steps for the warning signs that no leader change accounts for."""
+    open_signs = [sign for sign in signs if not _is_explained(sign, changes)]
 
     def reporting(kind: str) -> set[str]:
-        return {sign.member or "a member" for sign in signs if sign.kind == kind}
-
-    def deposed_by(*causes: str) -> set[str | None]:
-        return {change.from_ for change in changes if change.cause in causes}
+        return {sign.member or "a member" for sign in open_signs if sign.kind == kind}
 
     def peers(kind: str) -> set[str]:
-        """The peers in the signs of this kind that begin or end far from every leader change."""
-        return {
-            peer for sign in signs if sign.kind == kind for peer in sign.peers
-            if not all(any(_near(c, at.timestamp()) for c in changes)
-                       for at in (sign.first, sign.last))
-        }  # fmt: skip
+        return {peer for sign in open_signs if sign.kind == kind for peer in sign.peers}
 
     slow = reporting("slow_sync")
-    if who := _names(slow - deposed_by("disk", "paused")):
+    if who := _names(slow):
         yield (
             f"Disk syncs were slow on {who}, so check {WHERE_TO_LOOK['disk']}. No write commits "
             "while a majority waits for its disks, even if the leader stays."
         )
-    if who := _names(reporting("late_heartbeat") - slow - deposed_by("disk", "paused")):
+    if who := _names(reporting("late_heartbeat") - slow):
         yield f"Heartbeats were late on {who}, so check fsync latency and CPU limits."
-    if who := _names(reporting("pause") - deposed_by("paused")):
+    if who := _names(reporting("pause")):
         yield f"The process paused on {who}, so check {WHERE_TO_LOOK['paused']}."
     lost = peers("lost_peer")
     if who := _names(lost):
@@ -96,9 +90,19 @@ def _after_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Ite
         yield "Read the lines that the warning signs point to, and the other members' logs."
 
 
-def _near(change: Change, at: float) -> bool:
-    """Whether a time lies in a change's outage, or in the minute before or after it."""
-    return -60 - (change.without_leader_ms or 0) / 1e3 < at - change.at.timestamp() < 60
+def _is_explained(sign: WarningSign, changes: Sequence[Change]) -> bool:
+    """Whether both the first and the last line of a sign belong to a leader change."""
+    margin_ms = 60_000
+    if sign.longest_ms:
+        # A stall belongs only to a change that it caused. It is logged when it ends.
+        changes = [c for c in changes if c.from_ == sign.member and c.cause in ("disk", "paused")]
+        margin_ms = sign.longest_ms + 1000
+
+    def belongs(at: datetime.datetime, change: Change) -> bool:
+        after_ms = (at - change.at).total_seconds() * 1e3
+        return -margin_ms - (change.without_leader_ms or 0) < after_ms < margin_ms
+
+    return all(any(belongs(at, change) for change in changes) for at in (sign.first, sign.last))
 
 
 def _names(names: Iterable[str | None]) -> str:

@@ -79,6 +79,13 @@ def test_thinned_lines_give_a_lower_bound_and_the_true_longest_sync(tmp_path: Pa
     assert (sign.at_least, sign.count < count, sign.longest_ms) == (True, True, 9500)
 
 
+def test_a_stall_gets_its_own_step_only_if_it_did_not_cause_a_change(tmp_path: Path) -> None:
+    files = files_of("example")
+    files["member2.log"].append(etcd(0, "slow fdatasync", took="2s"))
+    extra = set(audit_of(files, tmp_path).next_steps) - set(whole("example").next_steps)
+    assert ["member2" in step and WHERE_TO_LOOK["disk"] in step for step in extra] == [True]
+
+
 def test_the_guide_gives_the_same_next_steps_as_the_report() -> None:
     page = (LOGS.parents[2] / "docs/guides/operators.md").read_text(encoding="utf-8")
     assert dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| ([^|]+) \|$", page, re.M)) == WHERE_TO_LOOK
@@ -109,6 +116,42 @@ def test_an_outage_of_all_members_is_told_as_such(tmp_path: Path) -> None:
     files["a"].insert(4, etcd(10, "received signal; shutting down"))
     (change,) = audit_of(files, tmp_path).changes
     assert (change.all_down, change.cause, change.without_leader_ms) == (True, "stopped", 21_520)
+
+
+HASHICORP_BOOT = (
+    "[INFO]  raft: initial configuration: index=1",
+    '[INFO]  raft: entering follower state: follower="Node at h{n}:1 [Follower]"',
+)
+HASHICORP_WIN = (
+    "[WARN]  raft: heartbeat timeout reached, starting election: last-leader-addr=",
+    '[INFO]  raft: entering candidate state: node="Node at h{n}:1 [Candidate]" term={term}',
+    "[INFO]  raft: election won: term={term} tally=2",
+    '[INFO]  raft: entering leader state: leader="Node at h{n}:1 [Leader]"',
+)
+ZOOKEEPER_BOOT = ("[myid:{n}] - Starting quorum peer", "[myid:{n}] - LOOKING")
+ZOOKEEPER_WIN = (
+    "[myid:{n}] - LEADING - LEADER ELECTION TOOK - 200",
+    "[myid:{n}] - Have quorum of supporters; last processed zxid: 0x{term}00000000",
+)
+
+
+@pytest.mark.parametrize(
+    ("boot", "win"), [(HASHICORP_BOOT, HASHICORP_WIN), (ZOOKEEPER_BOOT, ZOOKEEPER_WIN)]
+)
+def test_an_outage_of_all_members_is_recognised_in_the_other_systems(
+    boot: tuple[str, ...], win: tuple[str, ...], tmp_path: Path
+) -> None:
+    files = {
+        f"h{n}": [
+            f"2031-01-01 10:0{term}:0{second},{n}0{place} {line.format(n=n, term=term)}"
+            for term in (2, 3)
+            for second, lines in ((0, boot), (2, win * (n == term)))
+            for place, line in enumerate(lines)
+        ]
+        for n in (1, 2, 3)
+    }
+    (change,) = audit_of(files, tmp_path).changes
+    assert (change.all_down, change.without_leader_ms) == (True, None)
 
 
 def test_restarts_one_after_the_other_are_not_an_outage_of_all(tmp_path: Path) -> None:
