@@ -157,6 +157,22 @@ def as_text(trace: el.Trace, folder: Path) -> list[str]:
     return lines
 
 
+def styles(lines: list[str]) -> Iterator[list[str]]:
+    """Yields the lines of `as_text`, then without repeated commits, then with indexes from 0."""
+    yield lines
+    changes, commits = [], {}
+    for line in lines:
+        _, _, server, word, *fields = line.split()
+        if word == "start":
+            commits.pop(server, None)
+        if word != "commit" or commits.get(server, "index=0") != fields[0]:
+            changes.append(line)
+        if word == "commit":
+            commits[server] = fields[0]
+    yield changes
+    yield [re.sub(r"(?<=index=)\d+", lambda n: str(int(n[0]) - 1), line) for line in changes]
+
+
 def lines_of(path: Path) -> list[str]:
     return gzip.decompress(path.read_bytes()).decode().splitlines()
 
@@ -241,11 +257,14 @@ def _text(runs: int, folder: Path) -> bool:
     verdicts: collections.Counter[str] = collections.Counter()
     for seed in range(runs):
         trace = run_with_faults(2 * len(VARIANTS) * seed + 1, same_members=True)
-        lines = as_text(trace, folder)
-        verdicts[judged(lines, folder, servers=trace.nodes).verdict] += 1
-        for share in SHARES:
-            kept = sampled(lines, share, seed)
-            verdicts[judged(kept, folder, servers=trace.nodes, missing="restarts").verdict] += 1
+        for lines in styles(as_text(trace, folder)):
+            verdicts[judged(lines, folder, servers=trace.nodes).verdict] += 1
+            for share in SHARES:
+                kept = sampled(lines, share, seed)
+                verdicts[judged(kept, folder, servers=trace.nodes, missing="restarts").verdict] += 1
+                drawn = set(kept)
+                kept = [line for line in lines if line in drawn or line.endswith(" start")]
+                verdicts[judged(kept, folder, servers=trace.nodes).verdict] += 1
     print(verdicts)
     return set(verdicts) == {"valid"}
 

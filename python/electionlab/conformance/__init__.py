@@ -3,7 +3,7 @@
 The readers `etcd`, `native` and `text` turn a file into a `Record`, which is a list of events. If
 the record is complete, the module `replay` reconstructs every server's state. If events are
 missing, the module `search` looks for a valid Raft run that fits the recorded events. Both modules
-use `spec`, which runs the engine's Raft to decide what a server may do.
+use `spec`, which says what a server may do.
 """
 
 from pathlib import Path

@@ -124,6 +124,8 @@ class RaftEvent:
             "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
         time: The event's timestamp, which is used only to order events in plots.
         last: The index of the server's last entry.
+        tally: How many votes a leader says that it has counted, including its own.
+        counted: The servers whose votes a candidate or leader says that it has counted.
         durable: Whether the message leaves only after the sender's state is on its disk.
         detail: For a change, the new voters. For a discard, the first index. For an apply, the
             index and the value. For a broken invariant, its name. For a simulated restart, the line

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
 
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
@@ -39,6 +40,18 @@ RULES = {
 }
 
 
+class Election(NamedTuple):
+    """An election that cannot have happened, because it has two leaders or too few votes.
+
+    ``granted`` are the votes that are possible, and ``wins`` says whether some votes are enough.
+    """
+
+    term: int
+    leaders: tuple[str, ...]
+    granted: frozenset[str] = frozenset()
+    wins: Callable[[frozenset[str]], bool] = bool
+
+
 class BrokenRuleError(Exception):
     """Raised when a recorded event cannot occur in any valid Raft run.
 
@@ -48,6 +61,8 @@ class BrokenRuleError(Exception):
         earlier: The line that the event contradicts, or 0.
         server: The subject of `description`, if it may be another server.
         line: The event's line.
+        also: Further lines that are worth quoting.
+        election: The impossible election, if a voter may be at fault instead of the leader.
     """
 
     def __init__(self, rule: str, description: str, earlier: int = 0) -> None:
@@ -55,6 +70,8 @@ class BrokenRuleError(Exception):
         self.rule, self.description, self.earlier = rule, description, earlier
         self.server: str | None = None
         self.line = 0
+        self.also: tuple[int, ...] = ()
+        self.election: Election | None = None
 
     def by(self, server: str | None, line: int = 0) -> BrokenRuleError:
         """Sets the server and the line of this violation, and returns the violation."""
@@ -80,22 +97,12 @@ class StepLimit:
 
     def __init__(self, events: int) -> None:
         self._left = self.BASE + 3 * self.PER_EVENT * events
-        self._paid: set[object] = set()
 
     def spend(self, steps: int = 1) -> None:
         """Uses up some steps, and raises `OutOfStepsError` if the limit is exceeded."""
         self._left -= steps
         if self._left < 0:
             raise OutOfStepsError
-
-    def spend_once(self, question: object, steps: int) -> None:
-        """Charges ``steps`` to the budget the first time that ``question`` is asked.
-
-        Repeating a question is free, because its answer is cached.
-        """
-        if question not in self._paid:
-            self._paid.add(question)
-            self.spend(steps)
 
 
 def at(line: int) -> str:
@@ -180,6 +187,15 @@ def stale_log(to: str, theirs: tuple[int, int], own: tuple[int, int], line: int)
         f"although its own log reaches entry {own[1]} of term {own[0]}"
     )
     return BrokenRuleError("vote_for_up_to_date_log", description, line)
+
+
+def dropped(index: int, committed: bool, line: int) -> BrokenRuleError:
+    """Returns the violation for a follower that removes entries without a conflict."""
+    rule = "no_committed_entry_lost" if committed else "acknowledged_entries_kept"
+    description = (
+        f"drops its entries from index {index} on, although no new entry conflicts with them"
+    )
+    return BrokenRuleError(rule, description, line)
 
 
 def stale_term(sender: str, term: int, own: int, line: int = 0) -> BrokenRuleError:

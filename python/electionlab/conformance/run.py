@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import no_such, path_of, whole_number
-from electionlab.conformance import coverage, printing
+from electionlab.conformance import coverage, liveness, printing
 from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.conformance.partial.search import explain
@@ -71,6 +71,7 @@ class Conformance:
         protects: The invariant that the checker reports once breaking this rule does harm, if any.
         evidence: The text of that line and of the line that it contradicts, by line number.
         explanation: For a valid record with gaps, the elections that need unrecorded votes.
+        warnings: Elections that never end or never stop. They do not change the verdict.
         events: The number of events in the record.
         kinds: The number of events of each kind.
         unchecked: The rules that could not be checked at all, each with what the record lacks.
@@ -90,6 +91,7 @@ class Conformance:
     protects: str | None = None
     evidence: dict[int, str] = dataclasses.field(default_factory=dict, repr=False)
     explanation: tuple[str, ...] = dataclasses.field(default=(), repr=False)
+    warnings: tuple[str, ...] = dataclasses.field(default=(), repr=False)
     events: int
     kinds: dict[str, int] = dataclasses.field(repr=False)
     unchecked: dict[str, tuple[str, ...]] = dataclasses.field(repr=False)
@@ -109,6 +111,7 @@ class Conformance:
         head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""
         lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
         lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
+        lines += [line for w in self.warnings for line in textwrap.wrap(f"Warning: {w}.", 96)]
         lines += self._coverage()
         return "\n".join([*lines, *textwrap.wrap(f"Assumed: {self.assumption}.", 96)])
 
@@ -311,7 +314,7 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
     if not replay.excused:
         return _Finding("nothing")
     doubt = (
-        "the trace may just lack the line that sends or receives a reply, so pass "
+        "the trace may just lack a line, such as the arrival of a reply, so pass "
         "--missing nothing if it is complete, or --missing events if it is not"
     )
     return _Finding("nothing", replay.excused[0], doubt)
@@ -458,7 +461,7 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         "unread_lines": sum(group.count for group in unread),
         "unread": tuple(unread[:_UNREAD_KEPT]),
         "events": len(lines), "format": record.format, "missing": missing, "_record": record,
-        "assumption": _assumption(record, asked, found),
+        "assumption": _assumption(record, asked, found), "warnings": liveness.warnings(record),
     }  # fmt: skip
     if broken is None:
         replayed = missing == "nothing" and record.replayable
@@ -477,7 +480,7 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     evidence = {
         number: untrusted.shown(line.decode(errors="replace").strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
-        if number in (broken.earlier, broken.line)
+        if number in (broken.earlier, broken.line, *broken.also)
     }
     return Conformance(
         verdict="invalid", event=lines.index(broken.line), line=broken.line, rule=broken.rule,

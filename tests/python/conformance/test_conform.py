@@ -24,7 +24,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.conformance import EXAMPLE, spec
+from electionlab.conformance import EXAMPLE
 from electionlab.conformance.rules import RULES, StepLimit
 from tests.support import ROOT
 
@@ -176,16 +176,6 @@ def test_the_docs_list_every_conformance_rule() -> None:
     assert re.findall(r"^\| \**`(\w+)`", table, re.M) == list(RULES)
 
 
-def test_the_vote_rule_is_taken_from_the_engines_raft_implementation(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(spec, "_grants", spec._grants.__wrapped__)
-    monkeypatch.setattr(
-        spec, "RaftLog", lambda n, **more: el.RaftLog(n, mutations=["double_vote"], **more)
-    )
-    assert el.conform(TRACES / "double_vote.ndjson.gz").verdict == "valid"
-
-
 def test_forgetting_a_vote_is_a_violation_only_if_the_vote_is_delivered(judge: Judge) -> None:
     lines = lines_of(EXAMPLE)
     queued, arrival, restart = lines[:106], lines[106], lines[114:117]
@@ -262,8 +252,8 @@ def test_a_run_with_a_lost_disk_is_valid_but_one_with_an_edited_state_is_unknown
          "valid"),
         ("0 commit term=2 index=5; 1 follower term=3 last_index=4; 2 follower term=3 last_index=4",
          "commit_has_quorum"),
-        ("0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; 0 commit term=3 index=1; "
-         "0 commit term=3 index=5", "commit_in_own_term"),
+        ("0 commit term=2 index=1; 0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; "
+         "0 commit term=3 index=1; 0 commit term=3 index=5", "commit_in_own_term"),
         ("0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; "
          "1 follower term=4 last_term=3 last_index=5", "log_matching"),
         ("0 commit term=3 index=2 last_term=3 last_index=2; "

@@ -1,9 +1,8 @@
 """Checks a complete recording of a Raft run by tracking the servers' states event by event.
 
-Each recorded server is compared with electionlab's own Raft implementation. A violation is reported
-only if the server does something that this implementation would not do in the same state. Doing
-less is always allowed, so a server may ignore a message, refuse a request, step down or commit
-late.
+A violation is reported only if a server does something that `spec` does not allow in its state.
+Doing less is always allowed, so a server may ignore a message, refuse a request, step down or
+commit late.
 """
 
 from __future__ import annotations
@@ -54,6 +53,7 @@ class _Server:
     #: electionlab's traces do not show the restored value.
     restored_commit: int = 0
     shown_voters: Voters | None = None
+    shown_line: int = 0
     term_line: int = 0
     # For each term, the input line at which this server voted.
     votes: dict[int, int] = dataclasses.field(default_factory=dict)
@@ -105,6 +105,7 @@ class Replay:
         #: item is (the committing server's term, the committed log, the event).
         self._commits: list[tuple[int, Log, RaftEvent]] = []
         self._highest_term = record.first_term
+        self._configurations: set[Voters] = set()
         for name, disk in record.disks.items():
             s = self._add(name, disk, min(record.commit, disk.log.last))
             if name == record.leader:
@@ -128,8 +129,11 @@ class Replay:
             s = self._add(e.server, Disk(e.term, e.vote or NOBODY, log, e.line), e.commit or 0)
         elif e.kind == "restart":
             self._restart(s, e)
+            s.shown_voters = e.voters
             return
-        s.shown_voters = e.voters
+        if e.voters != s.shown_voters:
+            self._new_voters(s, e)
+        s.shown_line = e.line
         if e.term is not None and e.term != s.term:
             self._new_term(s, e, e.term)
         if e.vote is not None and e.vote != s.vote:
@@ -159,7 +163,7 @@ class Replay:
     def _new_term(self, s: _Server, e: RaftEvent, term: int) -> None:
         if not spec.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
-        if s.role == e.role == "leader" and not spec.keeps_leading():
+        if s.role == e.role == "leader" and not spec.keeps_leading(s.term, term):
             description = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
         runs = e.role != "follower"
@@ -175,7 +179,7 @@ class Replay:
         s.term, s.term_line, s.vote, s.role, s.granted = term, e.line, NOBODY, "follower", set()
         if runs:
             known = self._voters(s), self._voters(s, 2)
-            if all(voters and not self._quorums.runs(s.name, voters) for voters in known):
+            if all(voters and not spec.runs(s.name, voters) for voters in known):
                 description = f"runs for election in term {term}, although it is not a voter"
                 raise BrokenRuleError("only_voters_run", description)
             s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
@@ -213,7 +217,7 @@ class Replay:
 
     def _win(self, s: _Server, e: RaftEvent) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
-        if first != s.name and not spec.may_share_term():
+        if not spec.may_share_term(first, s.name):
             raise rules.second_leader(s.term, first, line)
         if not spec.becomes(s.role, "leader"):
             raise rules.same_term("leader", s.term, s.role, s.term_line)
@@ -227,7 +231,7 @@ class Replay:
 
     def _count_votes(self, s: _Server) -> None:
         voters = self._voters(s)
-        if voters and not self._quorums.wins(s.name, voters, frozenset(s.granted)):
+        if voters and not self._quorums.wins(s.name, voters, s.granted):
             votes = listed({s.name, *s.granted})
             description = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
@@ -271,11 +275,7 @@ class Replay:
             raise BrokenRuleError("log_matching", description)
 
     def _dropped(self, s: _Server, index: int) -> BrokenRuleError:
-        rule = "no_committed_entry_lost" if index <= s.commit else "acknowledged_entries_kept"
-        description = (
-            f"drops its entries from index {index} on, although no new entry conflicts with them"
-        )
-        return BrokenRuleError(rule, description, s.request.line if s.request else 0)
+        return rules.dropped(index, index <= s.commit, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
         """If a follower is handling a leader's message, applies it to the follower's log."""
@@ -332,22 +332,25 @@ class Replay:
             self._commits.append((s.term, s.log.prefix(commit), e))
 
     def _count_replicas(self, s: _Server, commit: int) -> None:
-        voters, names = self._voters(s), self._quorums.servers
+        voters = self._voters(s)
         s.matched[s.name] = s.log.last
-        own = max(commit, s.first_own)
-        matched = [s.matched.get(name, 0) for name in names]
-        ranks = tuple((index >= commit) + (index >= own) for index in matched)
-        if voters is None or self._quorums.commits(s.name, voters, ranks):
+
+        def holders(index: int) -> set[str]:
+            return {name for name, matched in s.matched.items() if matched >= index}
+
+        # An inherited entry is committed only together with the leader's first own entry.
+        counted = commit if spec.counts_copies(commit, s.first_own - 1) else s.first_own
+        if voters is None or self._quorums.agree(voters, holders(counted)):
             return
-        if self._quorums.commits(s.name, voters, tuple(2 * bool(rank) for rank in ranks)):
+        if self._quorums.agree(voters, holders(commit)):
             description = (
                 f"commits entry {commit} from an earlier term by counting its copies, before a "
                 f"quorum has acknowledged an entry of its own term {s.term}"
             )
             raise BrokenRuleError("commit_in_own_term", description)
-        holders = listed(name for name, rank in zip(names, ranks, strict=True) if rank)
+        copies = listed(holders(commit))
         description = (
-            f"commits entry {commit} with acknowledgements from {holders}, {no_quorum(voters)}"
+            f"commits entry {commit} with acknowledgements from {copies}, {no_quorum(voters)}"
         )
         raise BrokenRuleError("commit_has_quorum", description)
 
@@ -449,6 +452,25 @@ class Replay:
             s.storage.restarted(Disk(term, vote, s.log, e.line))
             self._highest_term = max(self._highest_term, term)
 
+    def _new_voters(self, s: _Server, e: RaftEvent) -> None:
+        before, after, s.shown_voters = s.shown_voters, e.voters, e.voters
+        if after is None:
+            return
+        self._configurations.add(after)
+        # A snapshot may skip any number of changes, and so may the bootstrap of a cluster.
+        skips = not self._leaders or (s.request and s.request.message.kind == "InstallSnapshot")
+        if before is None or skips or spec.may_follow(before, after):
+            return
+        description = (
+            f"changes the voters from {listed(before[0])} to {listed(after[0])} in a single step, "
+            "so an old and a new quorum need not overlap"
+        )
+        broken = BrokenRuleError("one_configuration_at_a_time", description, s.shown_line)
+        steps = (x for x in self._configurations if spec.may_follow(before, x))
+        if not (self._lenient and any(spec.may_follow(x, after) for x in steps)):
+            raise broken
+        self.excused.append(broken.by(s.name, e.line))
+
     def _other(self, s: _Server, e: RaftEvent) -> None:
         if e.kind == "write":
             s.writes[e.line] = s.storage.states[-1]
@@ -481,7 +503,7 @@ class Replay:
         if not spec.begins_change(on_apply or s.commit >= s.first_own, changing):
             what = f"the change in entry {s.change}" if changing else "an entry of its own term"
             reason = f"before it has committed {what}"
-        elif before and e.detail and not self._quorums.may_follow(before, e.detail):
+        elif before and e.detail and not spec.may_follow(before, e.detail):
             reason = f"from {listed(before[0])} to {listed(e.detail[0])} in a single step"
         if reason:
             raise BrokenRuleError("one_configuration_at_a_time", f"changes the members {reason}")

@@ -23,7 +23,7 @@ from electionlab.conformance.record import (
     Record,
     Voters,
 )
-from electionlab.conformance.rules import BrokenRuleError, at
+from electionlab.conformance.rules import BrokenRuleError, Election, at, listed, no_quorum
 
 
 @dataclasses.dataclass(slots=True)
@@ -43,7 +43,7 @@ class _Memory:
     commit: int = 0
 
 
-def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
+def vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
     """Returns (voter, term, candidate) if the event shows a vote, and otherwise None."""
     m = e.message
     if m and m.kind == "VoteReply" and m.ok:
@@ -65,6 +65,8 @@ class Setting(NamedTuple):
         supporters: The recorded votes, by term and candidate.
         every_vote: Whether the record shows every vote that was cast.
         voters: The voters of all elections, if they are known.
+        commits_are_changes: Whether a line shows a commit index only when it has just changed. Text
+            logs are meant to do so, but one that repeats an index evidently does not.
     """
 
     record: Record
@@ -73,17 +75,25 @@ class Setting(NamedTuple):
     supporters: dict[tuple[int, str], set[str]]
     every_vote: bool
     voters: Voters | None
+    commits_are_changes: bool
 
     @staticmethod
     def of(record: Record, events: Sequence[RaftEvent], missing: str) -> Setting:
         """Collects the restarts, votes and voters from all events of a cluster."""
         restarts = dict.fromkeys(record.servers, math.inf if missing == "restarts" else 0)
         supporters, started = collections.defaultdict(set), set()
+        changes = record.format == "text"
+        commits: dict[str, int] = {}
         for e in events:
-            if vote := _vote_in(e):
+            if vote := vote_in(e):
                 supporters[vote[1:]].add(vote[0])
+            if e.counted and e.term:
+                supporters[e.term, e.server].update(e.counted)
             if e.kind in ("crash", "restart"):
                 restarts[e.server] = max(restarts[e.server], e.line)
+                commits.pop(e.server, None)
+            if changes and e.commit is not None:
+                changes, commits[e.server] = e.commit != commits.get(e.server), e.commit
             started.add(e.server)
         voters = record.voters if record.fixed else None
         every_vote = record.format == "text" and missing == "nothing"
@@ -92,7 +102,7 @@ class Setting(NamedTuple):
         # votes for a quorum.
         if every_vote and not voters:
             voters = tuple(sorted(started)), ()
-        return Setting(record, missing, restarts, supporters, every_vote, voters)
+        return Setting(record, missing, restarts, supporters, every_vote, voters, changes)
 
 
 class Facts:
@@ -114,7 +124,8 @@ class Facts:
         self.setting, self.record, self.events = setting, setting.record, events
         self._hidden_restarts = hidden = setting.missing == "restarts"
         self.timelines = {
-            s: ServerTimeline(line, hidden) for s, line in setting.last_restart.items()
+            s: ServerTimeline(line, hidden, setting.commits_are_changes)
+            for s, line in setting.last_restart.items()
         }
         self.final: dict[int, dict[str, tuple[str, int]]] = collections.defaultdict(dict)
         self.leaders: dict[int, tuple[str, int]] = {}
@@ -173,8 +184,10 @@ class Facts:
         if m is not None:
             self._message(e, m)
         stores = self._shows_disk(e)
-        if vote := _vote_in(e):
+        if vote := vote_in(e):
             self._vote(e, *vote, stores)
+        if e.term and (e.counted or e.tally is not None):
+            self._count(e, e.term)
         if stores:
             self._stored[e.server] = _Memory(memory.term, memory.vote)
         if e.term and e.role:
@@ -242,8 +255,32 @@ class Facts:
 
     def _leads(self, e: RaftEvent, server: str, term: int) -> None:
         first, line = self.leaders.setdefault(term, (server, e.line))
-        if first != server and not spec.may_share_term():
-            raise rules.second_leader(term, first, line).by(server)
+        if not spec.may_share_term(first, server):
+            broken = rules.second_leader(term, first, line).by(server)
+            broken.election = Election(term, (first, server))
+            raise broken
+
+    def _count(self, e: RaftEvent, term: int) -> None:
+        """Checks the votes that a candidate or leader says it has counted."""
+        for voter in e.counted:
+            if voter != e.server and voter in self.timelines:
+                self._vote(e, voter, term, e.server, False)
+        voters, quorums = self.setting.voters, spec.Quorums.of(self.record)
+        if e.role != "leader" or not voters:
+            return
+        if e.counted and not quorums.wins(e.server, voters, set(e.counted)):
+            votes = f"the votes of {listed({e.server, *e.counted})}"
+        # A number says enough only if all votes weigh the same.
+        elif (
+            e.tally is not None
+            and quorums.quorum == "majority"
+            and not quorums.agree(voters, set(voters[0][: e.tally]))
+        ):
+            votes = f"a count of {e.tally} for its votes"
+        else:
+            return
+        description = f"leads term {term} with {votes}, {no_quorum(voters)}"
+        raise BrokenRuleError("leader_has_quorum", description)
 
     def _log(self, e: RaftEvent, memory: _Memory) -> None:
         if e.commit is not None:

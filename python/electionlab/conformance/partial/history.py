@@ -48,10 +48,8 @@ class History:
         self._add_elections()
         for e in facts.events:
             self._add_event(e)
-        if not spec.commits_old_entry():
-            self._add_own_commits()
-        if not spec.may_lead(commit_term=1, term=2, has_entry=False):
-            self._propagate_commits()
+        self._add_own_commits()
+        self._propagate_commits()
 
     def is_own(self, term: int, index: int) -> bool:
         """Whether the leader of ``term`` certainly created the entry at ``index`` itself."""
@@ -68,6 +66,11 @@ class History:
                 return _EMPTY
             term, index = self._parent[term].term, min(index, self._parent[term].at)
         return Entry(term, index, line)
+
+    def first_own(self, term: int) -> tuple[int, int]:
+        """Returns the lowest index for which `is_own` holds, and the line that shows it."""
+        most, line = self._most[term]
+        return most + 1, line
 
     def committed_term(self, term: int, index: int) -> int:
         """Returns a lower bound on the term of the entry at ``index``.
@@ -92,7 +95,9 @@ class History:
     def _add_event(self, e: RaftEvent) -> None:
         m = e.message
         if end := e.log_end:
-            self._has(e.term if e.role == "leader" and e.term else end.term, end)
+            campaign = self._facts.timelines[e.server].campaigns.get(e.term or 0)
+            leads = e.role == "leader" or (campaign and e.line in campaign.rises)
+            self._has(e.term if leads and e.term else end.term, end)
         if m and m.at and m.at_term:
             owner = m.term if m.kind == "AppendEntries" else m.at_term
             self._has(owner, Entry(m.at_term, m.at, e.line))
@@ -104,7 +109,7 @@ class History:
         for term, (leader, _) in self._facts.leaders.items():
             for line, (index, _) in self._facts.timelines[leader].campaigns[term].rises.items():
                 inherited, shown = self._fewest.get(term, (0, 0))
-                if index <= inherited:
+                if not spec.counts_copies(index, inherited):
                     description = (
                         f"commits entry {index} from an earlier term {at(line)}, without an entry "
                         f"of its own term {term}"

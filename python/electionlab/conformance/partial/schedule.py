@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import bisect
 import collections
+import functools
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -20,7 +21,7 @@ from electionlab.conformance import rules, spec
 from electionlab.conformance.partial.facts import Facts
 from electionlab.conformance.partial.history import History
 from electionlab.conformance.record import FROM_LEADER, NOBODY, Entry, Message, RaftEvent, Voters
-from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no_quorum
+from electionlab.conformance.rules import BrokenRuleError, Election, StepLimit, listed, no_quorum
 
 
 class _Gap(NamedTuple):
@@ -104,6 +105,9 @@ class Schedule:
             yield self._appended, e.last_term, e.last
         if m is not None:
             yield from self._causes_of_message(e, m)
+        for voter in e.counted:
+            if e.term and voter != e.server and voter in self._placed:
+                yield self._voted, Message("VoteReply", voter, e.server, e.term, True)
         if e.term and e.commit:
             yield self._committed, e.term, e.commit
         campaign = self._timelines[e.server].campaigns.get(e.term or 0)
@@ -286,22 +290,20 @@ class Schedule:
                 gaps[voter] = self._vote_gap(voter, term, leader)
 
         def wins(granted: frozenset[str]) -> bool:
-            return any(self._ask(self._quorums.wins, leader, v, granted) for v in options)
+            return any(self._quorums.wins(leader, v, granted) for v in options)
 
         for ready, line in self._gather(gaps, wins):
             votes = f"at most the votes of {listed({leader, *ready})}, {no_quorum(options[0])}"
             description = f"leads term {term} with {votes}"
-            yield BrokenRuleError("leader_has_quorum", description, line).by(leader)
+            broken = BrokenRuleError("leader_has_quorum", description, line).by(leader)
+            broken.election = Election(term, (leader,), ready, wins)
+            yield broken
         ready = self._ready(gaps)
         known, spare = ready & recorded, sorted(ready - recorded)
         count = bisect.bisect(range(len(spare)), False, key=lambda n: wins(known.union(spare[:n])))
         if count:
             votes = f"unrecorded votes from {listed(spare[:count])}"
             self.elections[term] = f"server {leader} can have won term {term} with {votes}"
-
-    def _ask(self, question: Callable[..., Any], *arguments: Any) -> Any:
-        self._budget.spend_once(arguments, 200 + len(self._placed) ** 2)
-        return question(*arguments)
 
     # --- entries ----------------------------------------------------------------------------------
 
@@ -339,7 +341,7 @@ class Schedule:
 
     def _replicated(self, term: int, index: int, shown: Voters | None) -> _Wait:
         """Waits until a quorum could have stored the entry at ``index`` by the end of ``term``."""
-        voters, leader, gaps = shown or self._fixed, self._leader(term), {}
+        voters, gaps = shown or self._fixed, {}
         if voters is None:
             return
         own = self._history.is_own(term, index) and term > self._record.first_term
@@ -348,11 +350,7 @@ class Schedule:
             line = max(timeline.lasts.last_below(index), timeline.terms.last_below(term * own))
             gaps[server] = _Gap(line, not timeline.has_left(term, line))
 
-        def commits(holders: frozenset[str]) -> object:
-            matched = tuple(2 * (server in holders) for server in self._quorums.servers)
-            return self._ask(self._quorums.commits, leader or voters[0][0], voters, matched)
-
-        for ready, line in self._gather(gaps, commits):
+        for ready, line in self._gather(gaps, functools.partial(self._quorums.agree, voters)):
             description = (
                 f"shows that entry {index} is committed in term {term} with copies on at most "
                 f"{listed(ready)}, {no_quorum(voters)}"

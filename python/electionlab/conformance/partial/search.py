@@ -12,6 +12,7 @@ import bisect
 import contextlib
 from collections.abc import Sequence
 
+from electionlab.conformance.partial import blame, followers
 from electionlab.conformance.partial.facts import Facts, Setting
 from electionlab.conformance.partial.history import History
 from electionlab.conformance.partial.schedule import Schedule
@@ -64,7 +65,11 @@ class _Search:
         self._budget.spend(StepLimit.PER_EVENT * (end - start))
         try:
             facts = Facts(self._setting, self._events[start:end])
-            schedule = Schedule(facts, History(facts, self._budget), self._budget)
+            history = History(facts, self._budget)
+            if facts.record.format == "text":
+                followers.check_cuts(facts, history)
+                followers.check_commits(facts, history)
+            schedule = Schedule(facts, history, self._budget)
             schedule.complete()
         except BrokenRuleError as broken:
             self._end, self._broken = end, broken.with_traceback(None)
@@ -88,9 +93,15 @@ class _Search:
                 return
 
     def violation(self) -> BrokenRuleError:
-        e, broken = self._events[self._end - 1], self._broken
-        if broken.server not in (None, e.server):
-            broken.description = f"shows that server {broken.server} {broken.description}"
-        if broken.earlier in (0, e.line):
-            broken.earlier = broken.line
-        return broken.by(e.server, e.line)
+        events, broken = self._events[: self._end], self._broken
+        e = events[-1]
+        if broken.election and (voter := blame.forgetful_voter(broken.election, events)):
+            broken = voter
+            broken.also += (e.line,)
+        else:
+            if broken.server not in (None, e.server):
+                broken.description += f", as line {e.line} of server {e.server} shows"
+            broken.also += (broken.line,)
+            broken.by(broken.server or e.server, e.line)
+        broken.also += blame.own_lines(broken, events)
+        return broken

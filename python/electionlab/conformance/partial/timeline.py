@@ -63,15 +63,18 @@ class Campaign:
     commits: Series = dataclasses.field(default_factory=Series)
     rises: dict[int, tuple[int, Voters | None]] = dataclasses.field(default_factory=dict)
 
-    def add(self, e: RaftEvent, last: int | None, commit: int | None) -> None:
-        """Records an event of this candidate or leader, with its log length and commit index."""
+    def add(self, e: RaftEvent, last: int | None, commit: int | None, changed: bool) -> None:
+        """Records an event of this candidate or leader, with its log length and commit index.
+
+        ``changed`` says that the commit index is known to have changed in this event.
+        """
         electing = e.role == "candidate" or e.kind == "elected"
         if electing and last is not None:
             self.inherited = last, e.line
         if e.voters and (electing or (self.voters and not self.led)):
             self.voters.add(e.voters)
         if e.role != "candidate":
-            if commit and self.commits.change(commit) > 0:
+            if commit and (changed or self.commits.change(commit) > 0):
                 self.rises[e.line] = commit, self._counted(e, commit)
             self.led = e
         self.lasts.add(last, e.line)
@@ -94,6 +97,7 @@ class ServerTimeline:
     Args:
         last_restart: The line after which the server cannot have restarted.
         hidden_restarts: Whether restarts may be missing from the record.
+        commits_are_changes: Whether an event shows a commit index only when it has just changed.
 
     Attributes:
         lasts_in: For each term, the lengths that the server's log had during that term.
@@ -103,8 +107,11 @@ class ServerTimeline:
             They are left out of ``campaigns``, because their lines may describe either attempt.
     """
 
-    def __init__(self, last_restart: float, hidden_restarts: bool) -> None:
+    def __init__(
+        self, last_restart: float, hidden_restarts: bool, commits_are_changes: bool
+    ) -> None:
         self.last_restart, self._hidden_restarts = last_restart, hidden_restarts
+        self._commits_are_changes = commits_are_changes
         self.events: list[RaftEvent] = []
         self.terms, self.lasts = Series(), Series()
         self.lasts_in: dict[int, Series] = collections.defaultdict(Series)
@@ -176,7 +183,7 @@ class ServerTimeline:
         if e.role == "candidate":
             campaign.ran = e.line
         if e.role != "candidate" or not self._hidden_restarts or term == self._durable_terms[-1][0]:
-            campaign.add(e, last, commit)
+            campaign.add(e, last, commit, self._commits_are_changes and e.role is None)
 
     def _repeats(self, term: int) -> None:
         self.repeated.add(term)
