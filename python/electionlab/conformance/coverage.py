@@ -28,13 +28,23 @@ _NEEDS: dict[str, list[tuple[str, ...]]] = {
     "log_matching": [("leader lines", _LOGS)],
     "leader_append_only": [("leader lines", _LOGS)],
     "acknowledged_entries_kept": [("accept lines", _LOGS)],
+    "no_committed_entry_lost": [("commit lines", _LOGS)],
     "leader_completeness": [("commit lines", _LOGS)],
     "commit_has_quorum": [("commit lines", _LOGS, _SIZE)],
     "commit_in_own_term": [("commit lines", _LOGS)],
+    "commit_follows_leader": [("commit lines", _LOGS)],
     "commit_never_decreases": [("commit lines",)],
     "commit_within_log": [("commit lines", _LOGS)],
     "state_machine_safety": [("apply lines",), ("commit lines", _LOGS)],
 }
+#: A trace with gaps does not show enough for these rules, but a text log can.
+_TEXT_OR_COMPLETE = ("stale_term_rejected", "no_committed_entry_lost", "state_machine_safety")
+#: A restart explains whatever would break these rules in a text log.
+_EXCUSED_BY_RESTARTS = (
+    "acknowledged_entries_kept",
+    "no_committed_entry_lost",
+    "commit_in_own_term",
+)
 _ONLY_IN_THE_LAB = ("replaced_leaders_answer_no_read", "read_after_own_commit")
 
 
@@ -66,9 +76,12 @@ def unchecked(record: Record, missing: str) -> dict[str, tuple[str, ...]]:
         options = _NEEDS.get(rule, [(_LAB if rule in _ONLY_IN_THE_LAB else _TRACE,)])
         if rule in ("message_matches_state", "message_was_sent") and record.format != "text":
             continue
-        if rule in ("stale_term_rejected", "state_machine_safety") and record.format != "text":
+        if rule in _TEXT_OR_COMPLETE and record.format != "text":
             lacks[rule] = (_TRACE,)
-        elif rule == "commit_never_decreases" and missing == "restarts":
+        elif missing == "restarts" and (
+            rule == "commit_never_decreases"
+            or (rule in _EXCUSED_BY_RESTARTS and record.format == "text")
+        ):
             lacks[rule] = ("every restart",)
         elif not any(shown.issuperset(needs) for needs in options):
             lacks[rule] = tuple(need for need in options[0] if need not in shown)

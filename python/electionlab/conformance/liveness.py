@@ -40,7 +40,8 @@ def never_elected(events: Sequence[RaftEvent]) -> bool:
     If they do not, the leaders' lines may just not have been read.
     """
     terms = _Terms(events)
-    return not terms.led and len(terms.candidates) > 1 and terms.split(list(terms.candidates))
+    failed = list(terms.candidates)
+    return not terms.led and len(failed) >= _FAILED and terms.split(failed)
 
 
 class _Terms:

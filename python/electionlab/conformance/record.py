@@ -122,7 +122,7 @@ class RaftEvent:
             "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
             the others), "answer" (to any read), "broken" (the simulator reports a violation),
             "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
-        time: The event's timestamp, which is used only to order events in plots.
+        time: The event's timestamp, in any unit. It orders plots and informs warnings.
         last: The index of the server's last entry.
         tally: How many votes a leader says that it has counted, including its own.
         counted: The servers whose votes a candidate or leader says that it has counted.

@@ -449,6 +449,8 @@ def _too_little_read(record: Record, replayed: bool) -> str:
     for group in record.unread.groups.values():
         if _ABOUT_LEADERS.search(group.text):
             return f"{doubt}; if line {group.line} shows one, give the pattern a phrase for it"
+    if all(liveness.never_elected(cluster.events) for cluster in record.clusters() or [record]):
+        return ""
     return f"{doubt}; print a leader line, or give the pattern a phrase for yours"
 
 

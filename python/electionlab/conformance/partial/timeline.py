@@ -183,7 +183,7 @@ class ServerTimeline:
         if e.role == "candidate":
             campaign.ran = e.line
         if e.role != "candidate" or not self._hidden_restarts or term == self._durable_terms[-1][0]:
-            campaign.add(e, last, commit, self._commits_are_changes and e.role is None)
+            campaign.add(e, last, commit, self._commits_are_changes)
 
     def _repeats(self, term: int) -> None:
         self.repeated.add(term)
