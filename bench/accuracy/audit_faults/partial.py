@@ -11,14 +11,14 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from audit_faults.score import Finding, Record, describe, fault_of, fitting_causes
+from audit_faults.score import CONTAINS, Finding, Record, describe, fault_of, fitting_causes
 from electionlab.auditing.result import Audit
 from electionlab.auditing.run import audit
 from electionlab.logs.lines import first_time
 
 DAMAGES = ("members", "head", "tail", "middle", "period", "clocks", "several")
 MISTAKES = ("wrong cause", "wrong leader", "refused")
-VERDICTS = ("right", "unknown", "unlisted", *MISTAKES)
+VERDICTS = ("right", "vague", "unknown", "unlisted", *MISTAKES)
 _TIME = re.compile(r"\d{4}([-/])\d\d[-/]\d\d([T ])\d\d:\d\d:\d\d(?:([.,])\d{3})?")
 
 
@@ -90,6 +90,8 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
         elif fault and entry:
             first = not any(fault["term_before"] < other < term for other in real)
             verdict = "unknown" if entry["cause"] == "unknown" else "right"
+            if entry["cause"] in CONTAINS:
+                verdict = "vague"
             if entry["cause"] not in fitting_causes(truth, fault, entry, first):
                 verdict = "wrong cause"
             elif any(names.get(entry[r]) not in (None, real[term][r]) for r in ("from", "to")):

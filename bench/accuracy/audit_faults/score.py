@@ -34,15 +34,19 @@ CAUSES = {
     "jitter": "timeout",
     "short_timeout": "timeout",
 }
-#: The faults that a system's logs cannot always identify, so that "unknown" is a right answer.
-CANNOT_TELL: dict[str, tuple[str, ...]] = {
-    "etcd": (),
-    "hashicorp": (),
-    "zookeeper": ("kill", "stop"),
-}
+#: The faults that each coarse cause contains. A leader whose followers failed, that handed over, or
+#: that one member deposed was not unreachable.
+CONTAINS = {
+    "exited": ("kill", "stop"),
+    "unreachable": (
+        "kill", "stop", "pause", "disk", "isolate", "cut_outgoing", "cut_incoming", "jitter",
+    ),
+}  # fmt: skip
+#: The coarse causes that are the best that a system's complete logs allow.
+BEST_POSSIBLE: dict[str, tuple[str, ...]] = {"etcd": (), "hashicorp": (), "zookeeper": ("exited",)}
 #: The verdicts on faults that cost a cluster its leader.
-CORRECT = ("right", "coarse", "unknown")
-JUDGED = (*CORRECT, "missed", "wrong")
+CORRECT = ("right", "coarse")
+JUDGED = (*CORRECT, "vague", "missed", "wrong")
 VERDICTS = (*JUDGED, "invented", "harmless", "unprovoked")
 #: A member may tell a client that it leads shortly before it writes that to its log.
 _SLACK_S = 0.5
@@ -103,6 +107,7 @@ def fault_of(truth: Record, term: int) -> Record | None:
 def fitting_causes(truth: Record, fault: Record, entry: Record, first: bool) -> list[str]:
     """The causes that are not wrong for an entry, which is the first after the fault or not."""
     allowed = [CAUSES[fault["fault"]], "unknown"]
+    allowed += [cause for cause, faults in CONTAINS.items() if fault["fault"] in faults]
     if _may_look_isolated(truth, fault["fault"]) and "one direction" in entry["sentence"]:
         allowed.append("isolated")
     # A member that returns after the repair may depose the new leader.
@@ -133,9 +138,10 @@ def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Re
         return "missed"
     if _wrong_facts(truth, fault, entries):
         return "wrong"
-    if entries[0]["cause"] != "unknown":
-        return "right" if entries[0]["cause"] == CAUSES[kind] else "coarse"
-    return "unknown" if kind in CANNOT_TELL[system] else "missed"
+    cause = entries[0]["cause"]
+    if cause in CONTAINS and cause not in BEST_POSSIBLE[system]:
+        return "vague"
+    return {CAUSES[kind]: "right", "unknown": "missed"}.get(cause, "coarse")
 
 
 def judge(truth: Record, changes: Sequence[Record]) -> Iterator[Finding]:
@@ -179,7 +185,7 @@ def score(folder: Path) -> list[Finding]:
 def table(
     findings: Sequence[Finding],
     columns: Sequence[str] = ("system", *VERDICTS),
-    groups: Iterable[str] = CANNOT_TELL,
+    groups: Iterable[str] = BEST_POSSIBLE,
 ) -> str:
     """Counts the verdicts for each group, as a Markdown table."""
     rows = []
@@ -192,7 +198,7 @@ def table(
 def outage_table(findings: Sequence[Finding]) -> str:
     """How far ``without_leader_ms`` is from the truth for each system, as a Markdown table."""
     rows = []
-    for system in CANNOT_TELL:
+    for system in BEST_POSSIBLE:
         errors = [abs(f.error_ms) for f in findings if f.group == system and f.error_ms is not None]
         if errors:
             sizes = (f"{size:.0f} ms" for size in np.percentile(errors, (50, 90, 100)))

@@ -3,15 +3,16 @@
 Each rule is a function that tests for one cause. A rule names its cause only if the logs rule out
 the other causes. The old leader's own log decides most cases, because its followers cannot tell
 whether it is dead, frozen or unreachable. The rules for a leader that was still running are in the
-module `network`.
+module `network`, and those for logs that are too thin for all of these in the module `fallback`.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 import re
 
-from electionlab.auditing import network
+from electionlab.auditing import fallback, network
 from electionlab.auditing.incident import ALIVE, CLOSED, Incident, Verdict
 from electionlab.auditing.settings import settings_at, timer_lengths
 from electionlab.auditing.timeline import seconds
@@ -30,8 +31,14 @@ CAUSES = {
     "quorum": "The leader was well, but too many of the others were not.",
     "disrupted": "The leader was well, and a member with a higher term deposed it.",
     "timeout": "Heartbeats arrived, but the timeout is too short for them.",
+    "exited": "The leader's process ended. The logs do not show whether it was killed or stopped.",
+    "unreachable": "The others stopped hearing from the leader. The logs do not show why.",
     "unknown": "The logs cannot tell.",
 }
+#: Matches the Java exceptions that mean that a file could not be written.
+_WRITE_FAILED = re.compile(
+    r"SyncThread.*java\.(?:io|nio\.file)\.|No space left|Read-only file|Input/output error|Disk quota"
+)
 
 
 def judge(case: Incident) -> Verdict:
@@ -39,7 +46,7 @@ def judge(case: Incident) -> Verdict:
     rules = (
         _handed_over, _reported_exit, _process_ended, _log_missing, _clocks_unaligned,
         _reported_stall, _stopped_ticking, _missed_deadline, network.quorum_lost,
-        _timeout_too_short, network.slow, _deposed, network.cut,
+        fallback.returned, _timeout_too_short, network.slow, _deposed, network.cut,
     )  # fmt: skip
     verdict = next((verdict for rule in rules if (verdict := rule(case))), None)
     if verdict and _has_the_logs_for(case, verdict):
@@ -62,10 +69,7 @@ def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
 
 
 def _incomplete(case: Incident) -> Verdict:
-    what = f"It is not known why {case.name} stopped leading"
-    if case.exited("no_quorum"):
-        what = f"It is not known why no majority answered {case.name}, which made it step down"
-    return Verdict("unknown", f"{what}; {_needed(case)}", [case.first_suspicion, case.exit])
+    return fallback.best_effort(case, _needed(case))
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
@@ -76,15 +80,17 @@ def after_unseen_leader(case: Incident) -> Verdict:
     """
     text = (
         f"It is not known who led last, because the logs may lack an election after {case.name} "
-        f"stopped leading; {_needed(case)}"
+        f"stopped leading; {_needed(case)} would settle it"
     )
-    return Verdict("unknown", text, [case.first_suspicion, case.exit])
+    return Verdict("unknown", text, [case.first_suspicion, case.last_words])
 
 
 def _needed(case: Incident) -> str:
     missing = case.uncovered()
-    who = case.record.called(*missing) if missing else "all members"
-    return f"the complete log{'s' * (len(missing) != 1)} of {who} for that time would settle it"
+    if case.last_words:  # the old leader has had its say, so the others' logs add more
+        missing = [member for member in missing if member != case.old]
+    who = case.record.called(*missing) if missing else "the other members"
+    return f"the complete log{'s' * (len(missing) != 1)} of {who} for that time"
 
 
 def _transfer(case: Incident) -> LogEvent | None:
@@ -161,6 +167,10 @@ def _reported_exit(case: Incident) -> Verdict | None:
     in_time = closed or case.left < case.noticed + case.slack + 0.5
     if case.exit and case.exit.kind in words and in_time:
         cause, text = words[case.exit.kind]
+        if "unrecoverable" in case.exit.text:
+            failed = _WRITE_FAILED.search(f"{case.exit.text} {case.exit.detail}")
+            cause, text = words["disk_error"] if failed else (cause, "crashed")
+            text += " (it reported an unrecoverable error)"
         began = closed[0].at if closed and case.form is not HASHICORP else case.left
         began = max(began, case.noticed - 3 * case.timeout)
         return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_suspicion], began)
@@ -192,11 +202,7 @@ def _process_ended(case: Incident) -> Verdict | None:
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
     if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.suspicions.values())):
-        text = (
-            f"The process of {case.name} ended, but it is not known whether it was killed or told "
-            "to stop, because ZooKeeper logs neither; its exit status would settle it"
-        )
-        return Verdict("unknown", text, evidence, began)
+        return fallback.exited(case, evidence)
     if case.form is HASHICORP:
         stop = case.record.unattributed.last("stop", before, case.noticed)
         if stop and case.record.unattributed.first("aborts", stop.at, case.noticed):
@@ -204,11 +210,7 @@ def _process_ended(case: Incident) -> Verdict | None:
         if not case.witnessed or case.record.unattributed.first(
             "stop aborts", before - case.slack, case.noticed + case.slack
         ):
-            text = (
-                f"The process of {case.name} ended, but it is not known whether it was killed or "
-                "told to stop; its own log of that time would settle it"
-            )
-            return Verdict("unknown", text, evidence)
+            return fallback.exited(case, evidence)
         aborts = case.own.all("aborts", before, case.left)
         if len(aborts) > 1 and not case.own.first(
             "link silence reached", aborts[0].at - 1, case.left
@@ -228,19 +230,13 @@ def _log_missing(case: Incident) -> Verdict | None:
     may_have_restarted = closed and not case.witnessed and case.left > case.elected + case.slack
     if case.exited("no_quorum resigns" + " higher follower" * (not may_have_restarted)):
         return None
-    if closed:
-        what = (
-            f"The connections to {case.name} closed, but it is not known whether its process ended"
-        )
-    elif case.suspicions:
-        who = case.record.called(*case.suspicions)
-        what = f"It is not known why {who} stopped hearing from {case.name}"
-    else:
-        what = f"It is not known why {case.name} stopped leading"
+    if case.last_words and case.last_words.kind != "start":
+        return _incomplete(case)
     part = " from just before until after the change" if case.own.events else ""
-    text = f"{what}; the log of {case.name}{part} would settle it"
-    began = closed[0].at if closed and case.form is not HASHICORP else None
-    return Verdict("unknown", text, [*closed[:1], case.first_suspicion], began)
+    verdict = fallback.best_effort(case, f"the log of {case.name}{part}")
+    if closed and case.form is not HASHICORP and verdict.began is None:
+        return dataclasses.replace(verdict, began=closed[0].at)
+    return verdict
 
 
 def _clocks_unaligned(case: Incident) -> Verdict | None:
@@ -256,7 +252,7 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
         "with the others; one log per member that includes another election, but no change of a "
         "clock, would settle it"
     )
-    return Verdict("unknown", text, [case.first_suspicion, case.exit])
+    return fallback.with_stall(case, Verdict("unknown", text, [case.first_suspicion, case.exit]))
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
@@ -498,4 +494,4 @@ def _undecided(case: Incident) -> Verdict:
             f"{case.name} was briefly silent, but it is not known whether it was paused or cut off"
         )
         need = "its CPU and network metrics"
-    return Verdict("unknown", f"{what}; {need} would settle it", [case.first_suspicion, case.exit])
+    return fallback.best_effort(case, need, what)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import itertools
 import math
 import re
@@ -97,6 +98,21 @@ class Incident:
     def exited(self, kinds: str) -> LogEvent | None:
         """Returns the log line that ends the old leader's term, if its kind is in ``kinds``."""
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
+
+    @functools.cached_property
+    def last_words(self) -> LogEvent | None:
+        """The line with which the old leader's term seems to end, even if its log has gaps.
+
+        Unlike `exit`, it proves nothing about the time before it.
+        """
+        found = self.exit or self._exit()
+        near = found and self.onset - 10 * self.timeout < found.at < self.elected + self.slack
+        return found if self.exit or near else None
+
+    def unanswered(self) -> bool:
+        """Whether the old leader said that it stepped down for lack of a majority."""
+        words = self.last_words
+        return words is not None and (words.kind == "no_quorum" or "sufficient" in words.detail)
 
     @property
     def onset(self) -> float:

@@ -36,9 +36,17 @@ def quorum_lost(case: Incident) -> Verdict | None:
         stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
+    syncing = [member for member, sign in stalled.items() if sign.kind == "fsync"]
+    frozen = [member for member in stalled if member not in syncing]
+    longest = seconds(max((stalled[member].span for member in syncing), default=0))
+    groups = {
+        "down": list(down),
+        "paused or stalled": frozen,
+        f"waiting for a disk sync of up to {longest}": syncing,
+    }
     states = [
         f"{record.called(*group)} {'were' if len(group) > 1 else 'was'} {state}"
-        for group, state in ((down, "down"), (stalled, "paused or stalled"))
+        for state, group in groups.items()
         if group
     ]
     text = f"{case.name} was well, but it had no quorum while {' and '.join(states)}"
@@ -177,6 +185,11 @@ def unevenly_late(case: Incident, sender: str) -> bool:
     """
     firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
     return _spread(case, firsts) > 0.3
+
+
+def late_senders(case: Incident) -> set[str]:
+    """Returns the members whose vote requests arrived late during the election."""
+    return {link[0][0].peer for link in _late_requests(case, case.elected)}
 
 
 def _slow_rounds(case: Incident) -> _Delays:
