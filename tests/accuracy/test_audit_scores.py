@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from audit_faults import partial
 from audit_faults.__main__ import app
-from audit_faults.score import CANNOT_TELL, CAUSES, judge
+from audit_faults.score import BEST_POSSIBLE, CAUSES, CONTAINS, judge
 from typer.testing import CliRunner
 
 import electionlab as el
@@ -42,6 +42,8 @@ def verdicts(entries: list[dict[str, Any]], fault: str = "kill", system: str = "
         ([], "missed"),
         ([entry(term=3)], "missed"),
         ([entry(cause="unknown")], "missed"),
+        ([entry(cause="exited")], "vague"),
+        ([entry(cause="unreachable")], "vague"),
         ([entry(cause="paused")], "wrong"),
         ([entry(cause="disrupted")], "wrong"),
         ([entry(to="member3")], "wrong"),
@@ -60,7 +62,11 @@ def test_every_kind_of_mistake_is_counted(entries: list[dict[str, Any]], expecte
 
 
 def test_a_vague_cause_is_accepted_only_if_the_logs_cannot_show_the_exact_one() -> None:
-    assert verdicts([entry(cause="unknown")], "stop", "zookeeper") == "unknown"
+    assert verdicts([entry(cause="unknown")], "stop", "zookeeper") == "missed"
+    assert verdicts([entry(cause="exited")], "stop", "zookeeper") == "coarse"
+    assert verdicts([entry(cause="exited")], "pause", "zookeeper") == "wrong"
+    for fault in ("transfer", "rejoin", "kill_majority", "pause_majority", "short_timeout"):
+        assert verdicts([entry(cause="unreachable")], fault) == "wrong"
     assert verdicts([entry(cause="killed")], "stop", "zookeeper") == "wrong"
     open_ended = entry(cause="isolated", sentence="in one direction or both")
     assert verdicts([open_ended], "cut_incoming", "hashicorp") == "coarse"
@@ -73,12 +79,12 @@ def test_a_vague_cause_is_accepted_only_if_the_logs_cannot_show_the_exact_one() 
 def test_the_scoring_accepts_exactly_the_causes_that_the_operators_guide_lists(fault: str) -> None:
     page = (DOCS / "guides/operators.md").read_text(encoding="utf-8")
     (row,) = re.findall(rf"^\| (?:\w+, )?{fault}\b.*", page, re.MULTILINE)
-    for system, cell in zip(CANNOT_TELL, row.split("|")[3:6], strict=True):
+    for system, cell in zip(BEST_POSSIBLE, row.split("|")[3:6], strict=True):
         accepted = {
             cause
-            for cause in (*CAUSES.values(), "unknown")
+            for cause in (*CAUSES.values(), *CONTAINS, "unknown")
             if verdicts([entry(cause=cause, sentence="one direction")], fault, system)
-            not in ("missed", "wrong")
+            not in ("vague", "missed", "wrong")
         }
         assert accepted == {CAUSES[fault], *re.findall(r"`(\w+)`", cell)}, system
 
@@ -105,9 +111,10 @@ def test_the_stored_captures_get_the_documented_score(stored: Path) -> None:
 @pytest.mark.parametrize("name", ["etcd-103", "hashicorp-202", "hashicorp-300", "zookeeper-300"])
 def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> None:
     result = CliRunner().invoke(app, ["partial", str(next(stored.rglob(name))), "--copies=1"])
-    right, unknown, _, *mistakes = map(int, result.output.splitlines()[-1].split("|")[2:-1])
+    counts = result.output.splitlines()[-1].split("|")[2:-1]
+    right, vague, unknown, _, *mistakes = map(int, counts)
     assert (result.exit_code, mistakes) == (0, [0, 0, 0]), result.output
-    assert 2 * right > unknown > 0
+    assert 2 * right > vague + unknown > 0
 
 
 def test_mistakes_with_partial_logs_are_counted() -> None:
@@ -119,6 +126,8 @@ def test_mistakes_with_partial_logs_are_counted() -> None:
     cases: list[tuple[dict[str, Any], list[str]]] = [
         ({}, ["right"]),
         ({"cause": "unknown", "from_": None}, ["unknown"]),
+        ({"cause": "unreachable"}, ["vague"]),
+        ({"cause": "exited"}, ["wrong cause"]),
         ({"cause": "disk"}, ["wrong cause"]),
         ({"from_": whole.members[2].id}, ["wrong leader"]),
         ({"term": 9}, ["unlisted", "wrong leader"]),

@@ -202,7 +202,7 @@ def _process_ended(case: Incident) -> Verdict | None:
     evidence = [*closed[:1], case.first_suspicion, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
     if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.suspicions.values())):
-        return fallback.exited(case, evidence)
+        return None if closed and case.outlived(closed[0]) else fallback.exited(case, evidence)
     if case.form is HASHICORP:
         stop = case.record.unattributed.last("stop", before, case.noticed)
         if stop and case.record.unattributed.first("aborts", stop.at, case.noticed):

@@ -18,7 +18,7 @@ from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 #: The kinds of line in which a member says that it stalled, and how a sentence names each.
 _STALLS = {"fsync": "a disk sync", "late": "a heartbeat delay", "pause": "a pause"}
-#: A member that campaigns for fewer seconds than this may just have too short a timeout.
+#: Two rounds of an election within this many seconds suggest too short a timeout.
 _BRIEF = 0.4
 
 
@@ -43,7 +43,9 @@ def with_stall(case: Incident, verdict: Verdict) -> Verdict:
     stalls = [e for e in stalls if e.span and e.at - e.span < _end(case) + case.slack]
     if not (stall := max(stalls, key=lambda e: (e.kind == "fsync", e.span), default=None)):
         return verdict
-    hint = f"Just before, it had {_STALLS[stall.kind]} of {seconds(stall.span)}, so look there first"
+    hint = (
+        f"Just before, it had {_STALLS[stall.kind]} of {seconds(stall.span)}, so look there first"
+    )
     return dataclasses.replace(
         verdict, text=f"{verdict.text}. {hint}", evidence=[*verdict.evidence, stall]
     )
@@ -59,7 +61,9 @@ def _doubt(case: Incident, unheard: bool) -> str:
         who = case.record.called(*case.suspicions) if case.suspicions else "the others"
         return f"{who} stopped hearing from {case.name}, but it is not known why"
     if case.closed():
-        return f"The connections to {case.name} closed, but it is not known whether its process ended"
+        return (
+            f"The connections to {case.name} closed, but it is not known whether its process ended"
+        )
     if case.suspicions:
         who = case.record.called(*case.suspicions)
         return f"{who} timed out on {case.name}, but it is not known at which end the fault was"
@@ -167,9 +171,8 @@ def _disrupted(case: Incident, higher: LogEvent, away: LogEvent | None) -> Verdi
     doubters |= {e.member for e in case.record.all("higher", *recently)} - {case.old}
     doubters |= {e.peer for e in _own(case, "silence", *recently)}
     stalled = _own(case, " ".join(_STALLS), higher.at - 2 * case.timeout, higher.at + case.timeout)
-    if 2 * len(doubters | {higher.peer}) >= max(case.record.size, 3) or any(
-        stall.span > case.timeout / 2 for stall in stalled
-    ):
+    alone = 2 * len(doubters | {higher.peer}) < max(case.record.size, 3)
+    if not alone or _hasty(case) or any(stall.span > case.timeout / 2 for stall in stalled):
         return None
     text = (
         f"{case.record.called(higher.peer)} lost touch with {case.name} and came back with a "
@@ -177,6 +180,15 @@ def _disrupted(case: Incident, higher: LogEvent, away: LogEvent | None) -> Verdi
     )
     text += "" if case.settings.pre_vote else " (PreVote prevents this)"
     return Verdict("disrupted", text, [away, higher, case.last_words], higher.at)
+
+
+def _hasty(case: Incident) -> bool:
+    """Whether a member timed out in such quick succession that its timeout may be too short."""
+    for log in case.record.logs.values():
+        times = [e.at for e in log.all("timeout retry", _end(case) - 2, case.elected + case.slack)]
+        if any(third - first < _BRIEF for first, third in zip(times, times[2:], strict=False)):
+            return True
+    return False
 
 
 def _exited(case: Incident) -> Verdict | None:
@@ -188,8 +200,7 @@ def _exited(case: Incident) -> Verdict | None:
     # A member that is refused by everybody may be behind a firewall itself.
     refused = case.record.all("link probe", closed[0].at - 1, closed[0].at + 1)
     others = {e.peer for e in refused if CLOSED.search(e.detail)} - {case.old, ""}
-    spoke = case.record.all("asked answer", closed[0].at + case.slack, case.elected, case.old)
-    if not sign or (not words and (others or spoke)):
+    if not sign or (others and not words) or case.outlived(closed[0]):
         return None
     return exited(case, [closed[0], case.first_suspicion, sign])
 
@@ -219,7 +230,7 @@ def _unheard(case: Incident) -> list[LogEvent]:
     timeouts = [e for e in case.suspicions.values() if e.at > after]
     if record.all("start", after, case.elected) and not case.own.first("start", after):
         return []
-    if any(case.stall(member, "fsync pause", end) for member in case.others):
+    if _hasty(case) or any(case.stall(member, "fsync pause", end) for member in case.others):
         return []
     words = case.last_words
     if words and words.kind != "start":

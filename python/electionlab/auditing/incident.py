@@ -354,6 +354,15 @@ class Incident:
         found += self.suspicions.values()
         return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
 
+    def outlived(self, closed: LogEvent) -> bool:
+        """Whether the old leader went on to vote, without a restart, after a connection closed.
+
+        A ZooKeeper leader also closes its connections when it merely steps down.
+        """
+        restart = self.own.first("start", closed.at - self.timeout)
+        before = min(self.elected, restart.at if restart else math.inf) - self.slack
+        return bool(self.record.all("asked answer", closed.at + self.slack, before, self.old))
+
     def refusal(self, member: str, after: float, before: float) -> LogEvent | None:
         """Returns a log line in which a connection to ``member`` is refused, or None."""
         errors = self.record.all("link probe", after, before, member) if member else []

@@ -44,7 +44,7 @@ def audit(
     Reads the logs of etcd, Consul, Nomad, Vault or ZooKeeper, also gzipped, rotated, or as printed
     by journalctl, docker and kubectl. Pass the logs of all members if you can, and above all that
     of the old leader. The cause is one of killed, stopped, paused, disk, transferred, isolated,
-    oneway, quorum, disrupted, timeout and unknown.
+    oneway, quorum, disrupted, timeout, the coarser exited and unreachable, and unknown.
 
     \b
     Examples:

@@ -42,9 +42,21 @@ TRUE_CAUSES = {
 }  # fmt: skip
 #: Faults that leave the same lines as another fault.
 LOOK_ALIKE = {
-    ("zookeeper", "kill"): "unknown", ("zookeeper", "stop"): "unknown",
+    ("zookeeper", "kill"): "exited", ("zookeeper", "stop"): "exited",
     ("hashicorp", "cut_incoming"): "isolated",
 }  # fmt: skip
+
+
+#: The vague causes, each with the causes that it contains.
+VAGUE = {
+    "exited": {"killed", "stopped"},
+    "unreachable": {"killed", "stopped", "exited", "paused", "disk", "isolated", "oneway"},
+    "unknown": set(CAUSES),
+}
+
+
+def also_true(cause: str) -> list[str]:
+    return [cause, *(vague for vague, exact in VAGUE.items() if cause in exact)]
 
 
 def paths_of(name: str) -> list[Path]:
@@ -116,8 +128,8 @@ def test_a_missing_member_causes_no_wrong_answer(name: str, left_out: int) -> No
     causes = {change.term: change.cause for change in whole(name).changes}
     for change in audit.changes:
         vaguer = "isolated" if causes[change.term] == "oneway" else "unknown"
-        assert change.cause in (causes[change.term], vaguer, "unknown")
-        assert change.cause != "unknown" or "would settle it" in change.sentence
+        assert change.cause in (*also_true(causes[change.term]), vaguer)
+        assert change.cause not in VAGUE or "would settle it" in change.sentence
 
 
 @pytest.mark.parametrize("step", [-4, 30])
@@ -127,7 +139,7 @@ def test_a_clock_step_causes_no_wrong_answer(step: int, tmp_path: Path) -> None:
     audit = audit_of(files, tmp_path)
     assert "out of order" in audit.notes[0]
     for change, true in zip(audit.changes, whole("etcd-3.7").changes, strict=True):
-        assert change.cause in (true.cause, "unknown")
+        assert change.cause in also_true(true.cause)
 
 
 def test_missing_log_lines_are_not_mistaken_for_a_pause_or_a_crash(tmp_path: Path) -> None:
@@ -216,7 +228,7 @@ def test_the_first_election_and_a_late_heartbeat_are_not_leader_changes(tmp_path
 
 
 def test_systemd_lines_distinguish_a_killed_zookeeper_from_a_stopped_one(tmp_path: Path) -> None:
-    change = next(c for c in whole("zookeeper-3.9").changes if c.cause == "unknown")
+    change = next(c for c in whole("zookeeper-3.9").changes if c.cause == "exited")
     for status, cause in (("killed, status=9/KILL", "killed"), ("exited, status=143", "stopped")):
         files = files_of("zookeeper-3.9")
         files = {n: merged({n: files[n]}, "{at:%b %d %T} h java[7]: {line}")["all"] for n in files}
@@ -286,7 +298,7 @@ def test_a_gzipped_stream_of_all_members_is_audited_as_json() -> None:
 def test_every_cause_is_documented() -> None:
     page = (LOGS.parents[2] / "docs/guides/operators.md").read_text(encoding="utf-8")
     found = {change.cause for name in CAPTURES for change in whole(name).changes}
-    assert found == set(CAUSES) <= set(re.findall(r"^\| `(\w+)` \|", page, re.M))
+    assert found | set(VAGUE) == set(CAUSES) <= set(re.findall(r"^\| `(\w+)` \|", page, re.M))
 
 
 def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
