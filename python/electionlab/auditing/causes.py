@@ -37,7 +37,8 @@ CAUSES = {
 }
 #: Matches the Java exceptions that mean that a file could not be written.
 _WRITE_FAILED = re.compile(
-    r"SyncThread.*java\.(?:io|nio\.file)\.|No space left|Read-only file|Input/output error|Disk quota"
+    r"SyncThread.*java\.(?:io|nio\.file)\."
+    "|No space left|Read-only file|Input/output error|Disk quota"
 )
 
 

@@ -145,7 +145,7 @@ def test_a_clock_step_causes_no_wrong_answer(step: int, tmp_path: Path) -> None:
 def test_missing_log_lines_are_not_mistaken_for_a_pause_or_a_crash(tmp_path: Path) -> None:
     at = whole("example").changes[1].at.timestamp()
     audit = audit_of(without(files_of("example"), "member2.log", at - 2, at + 2), tmp_path)
-    assert [change.cause for change in audit.changes] == ["paused", "unknown", "quorum"]
+    assert [change.cause for change in audit.changes] == ["paused", "unreachable", "quorum"]
 
 
 @pytest.mark.parametrize(
