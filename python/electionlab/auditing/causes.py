@@ -270,7 +270,10 @@ def _reported_stall(case: Incident) -> Verdict | None:
     stall = sync or case.stall(case.old, "late pause", case.noticed)
     if not stall or case.left < stall.at - stall.span - case.slack:
         return None
-    began = stall.at - stall.span - 2 * case.settings.heartbeat * (stall.kind == "late")
+    # A line about a late heartbeat states the interval itself, so it need not be guessed.
+    stated = case.own.first("heartbeat", stall.at - 1e-3, stall.at + 1e-3)
+    beat = (stated and stated.span) or case.settings.heartbeat
+    began = stall.at - stall.span - 2 * beat * (stall.kind == "late")
     woke = stall.at - 0.1 * case.timeout
     alive = next(
         (e for e in case.own.all("asked higher", began + case.timeout / 2, woke)
