@@ -151,8 +151,8 @@ def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[
         ):
             ids[address[1]] = member[1]
     # One line may say "localhost" where another says "127.0.0.1".
-    for address, id in list(ids.items()):
-        host, _, port = address.rpartition(":")
+    for spelling, id in list(ids.items()):
+        host, _, port = spelling.rpartition(":")
         for other in _LOOPBACK * (host in _LOOPBACK):
             ids.setdefault(f"{other}:{port}", id)
     servers = (_NAMED.match(event.detail) for event in events if event.kind == "server")
