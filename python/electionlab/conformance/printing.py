@@ -44,7 +44,12 @@ def flaws(
 
     ``guess_restarts`` is false if the user has said whether restarts may be missing.
     """
-    finders: list[Callable[[_Case], Flaw | None]] = [_early_lines, _killed_servers, _spaced_values]
+    finders: list[Callable[[_Case], Flaw | None]] = [
+        _early_lines,
+        _half_changes,
+        _killed_servers,
+        _spaced_values,
+    ]
     for find in [*finders, _unprinted_restarts] if guess_restarts else finders:
         if flaw := find(_Case(record, cluster, broken)):
             yield flaw
@@ -79,6 +84,29 @@ def _early_lines(case: _Case) -> Flaw | None:
     if early(granted):
         return Flaw(f"the grant {cure}", [e for e in events if not _grants(e)], "events")
     return None
+
+
+def _half_changes(case: _Case) -> Flaw | None:
+    """Finds lines that are printed between the change of a term and the change of the role."""
+    latest: dict[str, list[RaftEvent]] = collections.defaultdict(list)
+    halves = []
+    for after in case.cluster.events:
+        if after.role and after.term is not None:
+            seen = latest[after.server] = [*latest[after.server][-2:], after]
+            if len(seen) == 3 and seen[1].line in case.record.passing:
+                before, e, _ = seen
+                changes_both = before.role != after.role and (before.term or 0) < after.term
+                mixed = (before.role, after.term), (after.role, before.term)
+                if changes_both and (e.role, e.term) in mixed and e.role != "follower":
+                    halves.append(e)
+    if not halves:
+        return None
+    cause = (
+        f"line {halves[0].line} seems to be printed after only one of the term and the role has "
+        "changed, so print after both changes"
+    )
+    cured = {e: dataclasses.replace(e, role=None) for e in halves}
+    return Flaw(cause, [cured.get(e, e) for e in case.cluster.events])
 
 
 def _killed_servers(case: _Case) -> Flaw | None:

@@ -200,6 +200,8 @@ class Record:
         unread: The lines that were not understood.
         members: For a text log, the voters of each cluster, by the line of its first event.
         sized_by_starts: Whether any of these come from the log's start lines.
+        passing: The lines that show a role only in passing: it comes from the pattern's group
+            ``role``, and the server's next line does not repeat it.
         tested: Whether a text log has lines of the tester of MIT 6.5840, or of ``go test``.
     """
 
@@ -219,6 +221,7 @@ class Record:
     unread: Unread = dataclasses.field(default_factory=Unread)
     members: dict[int, tuple[str, ...]] = dataclasses.field(default_factory=dict)
     sized_by_starts: bool = False
+    passing: set[int] = dataclasses.field(default_factory=set)
     tested: bool = False
 
     def clusters(self) -> list[Record]:

@@ -118,6 +118,20 @@ def test_a_pattern_can_read_a_role_from_any_line(judge: Any) -> None:
     assert judge(lines, "[2 leader term=4] tick", pattern=pattern).verdict == "invalid"
 
 
+def test_a_role_that_is_printed_in_the_middle_of_a_change_is_no_violation(judge: Any) -> None:
+    pattern = r"line = (?P<server>\d) (?P<role>\w) (?P<term>\d+) (?P<what>.*)"
+    before, after = "1 L 3 tick; 2 L 4 tick; 1 L 4 sees a newer term", "1 F 4 tick"
+    assert judge(before, after, pattern=pattern).verdict == "unknown"
+    assert judge(before, "1 L 4 tick", after, pattern=pattern).verdict == "invalid"
+
+
+def test_a_vote_that_has_arrived_must_survive_a_restart(judge: Any) -> None:
+    first = "S0 candidate term=14; S1 grant term=14 to=0"
+    second = "S1 start; S1 grant term=14 to=2; S2 leader term=14"
+    assert judge(first, second).verdict == "valid"
+    assert judge(first, "S0 granted from=1", second).rule == "one_vote_per_term"
+
+
 @pytest.mark.parametrize("options", [{}, {"missing": "nothing"}, {"servers": 5}])
 def test_each_cluster_has_the_size_that_its_start_lines_show(judge: Any, options: Any) -> None:
     small = starts(3), TITLE, election(1, 0, 1), PASSED

@@ -59,13 +59,13 @@ class Clusters:
             self._ended = True
             return
         current = self.events[self._first :]
+        starts = {e.server: e.line for e in reversed(current) if e.kind == "restart"}
         if self._ended:
-            starts = {e.server: e.line for e in reversed(current) if e.kind == "restart"}
             if starts:
                 old = {e for e in current if e.line < starts.get(e.server, e.line + 1)}
                 self.leftovers += [e for e in current if e in old]
                 self.events[self._first :] = [e for e in current if e not in old]
-        elif self._titled or any(e.role == "leader" or e.message for e in current):
+        elif self._titled or (not starts and any(e.role == "leader" or e.message for e in current)):
             # The end of the previous test is not in the log, so only the starts reveal it.
             starts_only = (n for n, e in enumerate(reversed(current)) if e.kind != "restart")
             self.reset(line, keep=next(starts_only, 0))

@@ -38,7 +38,11 @@ _WINS = re.compile(
     r"|(?:->|\bis|\bam) ?(?:now |the |new )*leader\b|\bwon\b|\belected\b",
     re.IGNORECASE,
 )
-_DENIES = re.compile(r"\b(?:not|no|never|cannot|if|whether)\b|n't|\?|\bS\d", re.IGNORECASE)
+_DENIES = re.compile(
+    r"\b(?:not|no|never|cannot|false|if|whether|from leader|to follower)\b|n't|\?"
+    r"|\b(?:try|want|wait|step|S\d)",
+    re.IGNORECASE,
+)
 _NUMBER = re.compile(r"[0-9]{1,30}(\.[0-9]+)?")
 _CLOCK = re.compile(r"([0-9]{1,2}):([0-9]{2}):([0-9]{2}(?:[.,][0-9]+)?)")
 _NO_VOTE = ("-1", "none", "null", "nil", "<nil>")
@@ -121,6 +125,10 @@ class _Reader:
         #: two ways, so the doubt ends if the server's next role is leader.
         self._victories: dict[str, int] = {}
         self._texts: dict[int, str] = {}
+        #: The line of each server's latest event.
+        self._latest: dict[str, int] = {}
+        #: The term in which each (voter, candidate) last granted a vote.
+        self._grants: dict[tuple[str, str], int] = {}
 
     def add(self, line: int, text: str) -> None:
         word, found = _first_match(self._heads, text[:_LONGEST_LINE])
@@ -148,7 +156,7 @@ class _Reader:
             return
         word, fields, flaw = self._meaning(head, what)
         if word:
-            self._keep(_event(line, word, fields), text)
+            self._keep(_event(line, word, fields), text, word)
             return
         reason = flaw or "matches no phrase"
         if head.get("term", "").strip("0").isdecimal():
@@ -156,7 +164,9 @@ class _Reader:
             e = _event(line, "", head)
             term, role = self.shown.get(server, (None, None))
             if e.term != term or e.role not in (None, role):
-                self._keep(e, text)
+                self._keep(e, text, "")
+            elif e.role:
+                self._record.passing.discard(self._latest[server])
             reason += ", so only its term and role were read" if e.role else ", except for its term"
         self._record.unread.add(line, text, reason, what)
         if flaw:
@@ -170,6 +180,12 @@ class _Reader:
         flaw = ""
         for word, more in self._readings(what):
             fields = head | more
+            if word == "granted" and "term" not in fields:
+                # The vote is of the candidate's current term, if the voter has said so.
+                server = _name(head["server"])
+                term = self._grants.get((_name(fields.get("from", "")), server))
+                if term and term == self.shown.get(server, (0, None))[0]:
+                    fields["term"] = str(term)
             lacking = [name for name in WORDS[word] if not fields.get(name)]
             if not lacking:
                 return word, fields, ""
@@ -191,8 +207,13 @@ class _Reader:
                     fields = {n: v for n, v in fields.items() if found.end(n) < len(start)}
                 yield word, fields
 
-    def _keep(self, e: RaftEvent, text: str) -> None:
+    def _keep(self, e: RaftEvent, text: str, word: str) -> None:
         self.clusters.events.append(e)
+        self._latest[e.server] = e.line
+        if e.role and word not in ("start", "follower", "candidate", "leader"):
+            self._record.passing.add(e.line)
+        if word == "grant" and e.message:
+            self._grants[e.server, e.message.receiver] = e.message.term
         self._texts[e.line] = text
         self._names.update(e.names)
         term, role = self.shown.get(e.server, (None, None))
