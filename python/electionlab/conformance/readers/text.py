@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import re
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 from electionlab._util import untrusted
 from electionlab._util.validation import no_such
 from electionlab.conformance.readers import tester
+from electionlab.conformance.readers.unread import wording_of
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
@@ -23,6 +25,7 @@ WORDS = {
 }  # fmt: skip
 _NUMBERS = ("term", "leader_term", "index", "last_index", "last_term", "tally")
 FIELDS = ("time", "server", "what", "role", "to", "from", "vote", "votes", "value", *_NUMBERS)
+_OWN_FIELDS = frozenset(FIELDS[3:])
 READY_PATTERNS = ("mit", "hashicorp")
 _RULES = ("line", "reset", "ignore", *WORDS)
 _ROLES = {
@@ -31,6 +34,7 @@ _ROLES = {
     "leader": "leader",
 }  # fmt: skip
 _PLAIN = re.compile(rf"({'|'.join(WORDS)})(?:$|[:,]? +(?=\w+=))", re.IGNORECASE | re.ASCII)
+_SIMPLE_PAIRS = re.compile(r"(?:\w+=[-\w]+(?: |$))*")
 _PIECE = re.compile(r'"[^"]*"|[][(){}]|(?<!\S)(\w+)=')
 _PLAIN_ANYWHERE = re.compile(rf"\b(?:{'|'.join(WORDS)}) (?:term|index|to|from)=")
 _WINS = re.compile(
@@ -40,9 +44,10 @@ _WINS = re.compile(
 )
 _DENIES = re.compile(
     r"\b(?:not|no|never|cannot|false|if|whether|from leader|to follower)\b|n't|\?"
-    r"|\b(?:try|want|wait|step|S\d)",
+    r"|\b(?:try|want|wait|step|S\b)",
     re.IGNORECASE,
 )
+_WHOLE = re.compile(r"-1|[0-9]{1,19}")
 _NUMBER = re.compile(r"[0-9]{1,30}(\.[0-9]+)?")
 _CLOCK = re.compile(r"([0-9]{1,2}):([0-9]{2}):([0-9]{2}(?:[.,][0-9]+)?)")
 _NO_VOTE = ("-1", "none", "null", "nil", "<nil>")
@@ -100,7 +105,8 @@ def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Recor
     """
     reader = _Reader(pattern)
     for line, data in enumerate(lines, start=1):
-        text, mark = tester.split_line(COLOUR.sub("", data.decode(errors="replace")).strip())
+        text = data.decode(errors="replace")
+        text, mark = tester.split_line((COLOUR.sub("", text) if "\x1b" in text else text).strip())
         if text:
             reader.add(line, text)
         if mark:
@@ -114,6 +120,7 @@ class _Reader:
         self._heads = [rule for rule in pattern if rule[0] in ("line", "reset")]
         self._phrases = [rule for rule in pattern if rule[0] in WORDS]
         self._ignored = [regex for word, regex in pattern if word == "ignore"]
+        self._may_be_event = _any_of([_PLAIN, *(regex for _, regex in self._phrases)])
         self.clusters = tester.Clusters()
         self._record = Record("text", self.clusters.events, [], "events", replayable=False)
         self._names: set[str] = set()
@@ -139,7 +146,7 @@ class _Reader:
             what = found["what"] or ""
             if found.end("what") == _LONGEST_LINE:
                 what += text[_LONGEST_LINE:]
-            self._add_what(line, text, _groups(found), what)
+            self._add_what(line, text, found, what)
         elif not self._is_ignored(text):
             reason = "does not match the rule 'line'"
             self._record.unread.add(line, text, reason)
@@ -149,51 +156,46 @@ class _Reader:
     def _is_ignored(self, text: str) -> bool:
         return any(regex.match(text[:_LONGEST_LINE]) for regex in self._ignored)
 
-    def _add_what(self, line: int, text: str, head: dict[str, str], what: str) -> None:
+    def _add_what(self, line: int, text: str, head: re.Match[str], what: str) -> None:
         server = _name(head["server"])
         self._names.add(server)
         if self._ignored and self._is_ignored(what):
             return
-        word, fields, flaw = self._meaning(head, what)
-        if word:
-            self._keep(_event(line, word, fields), text, word)
-            return
+        flaw = ""
+        if self._may_be_event(what[:_LONGEST_LINE]):
+            for word, more in self._readings(what):
+                fields = _groups(head) | more
+                if word == "granted" and "term" not in fields:
+                    # The vote is of the candidate's current term, if the voter has said so.
+                    term = self._grants.get((_name(fields.get("from", "")), server))
+                    if term and term == self.shown.get(server, (0, None))[0]:
+                        fields["term"] = str(term)
+                lacking = [name for name in WORDS[word] if name not in fields]
+                if not lacking:
+                    self._keep(_event(line, word, fields), text, word)
+                    return
+                flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
+        wording = wording_of(what)
+        misprint, wins = _suspicion(wording)
+        flaw = flaw or misprint
         reason = flaw or "matches no phrase"
-        if head.get("term", "").strip("0").isdecimal():
-            # Such a line still shows the server's term, and perhaps its role.
-            e = _event(line, "", head)
-            term, role = self.shown.get(server, (None, None))
-            if e.term != term or e.role not in (None, role):
-                self._keep(e, text, "")
-            elif e.role:
-                self._record.passing.discard(self._latest[server])
-            reason += ", so only its term and role were read" if e.role else ", except for its term"
-        self._record.unread.add(line, text, reason, what)
+        if "term" in head.re.groupindex and (head["term"] or "").strip("0").isdecimal():
+            reason += self._add_state(_event(line, "", _groups(head)), text)
+        self._record.unread.add(line, text, reason, wording)
         if flaw:
             self._doubts[line] = flaw
-        elif self.shown.get(server, (0, ""))[1] != "leader" and _announces_victory(what[:200]):
+        elif wins and self.shown.get(server, (0, ""))[1] != "leader":
             first = self._victories.setdefault(server, line)
             self._doubts[first] = "seems to announce a leader, but matches no phrase"
 
-    def _meaning(self, head: dict[str, str], what: str) -> tuple[str, dict[str, str], str]:
-        """Returns a line's word and fields, or else what is wrong if it seems to be an event."""
-        flaw = ""
-        for word, more in self._readings(what):
-            fields = head | more
-            if word == "granted" and "term" not in fields:
-                # The vote is of the candidate's current term, if the voter has said so.
-                server = _name(head["server"])
-                term = self._grants.get((_name(fields.get("from", "")), server))
-                if term and term == self.shown.get(server, (0, None))[0]:
-                    fields["term"] = str(term)
-            lacking = [name for name in WORDS[word] if not fields.get(name)]
-            if not lacking:
-                return word, fields, ""
-            flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
-        first, _, rest = what[:200].lower().partition(" ")
-        if not flaw and any(re.search(rf"\b{n}\b", rest) for n in WORDS.get(first, ())[:1]):
-            flaw = f"begins with {first!r}, but does not go on with field=value"
-        return "", {}, flaw
+    def _add_state(self, e: RaftEvent, text: str) -> str:
+        """Keeps the term and the role of a line that is no event, and says what was read."""
+        term, role = self.shown.get(e.server, (None, None))
+        if e.term != term or e.role not in (None, role):
+            self._keep(e, text, "")
+        elif e.role:
+            self._record.passing.discard(self._latest[e.server])
+        return f", so only its {'term and role were' if e.role else 'term was'} read"
 
     def _readings(self, what: str) -> Iterator[tuple[str, dict[str, str]]]:
         if plain := _PLAIN.match(what):
@@ -265,10 +267,25 @@ def _find_voters(record: Record, servers: int | None) -> None:
     record.sized_by_starts = any(started) and (servers is None or sizes_differ)
 
 
-def _announces_victory(what: str) -> bool:
-    lower = what.lower()
-    hint = "leader" in lower or "won" in lower or "elected" in lower
-    return hint and bool(_WINS.search(what)) and not _DENIES.search(what)
+def _any_of(regexes: list[re.Pattern[str]]) -> Callable[[str], object]:
+    """Returns a quick test that is true if any of the regular expressions may match a text."""
+    sources = [re.sub(r"(?<!\\)\(\?P<\w+>", "(?:", regex.pattern) for regex in regexes]
+    # Joining would change the meaning of references to groups, and of flags.
+    if any(re.search(r"\\[1-9]|\(\?[^:=!<]", source) for source in sources):
+        return lambda _: True
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        return re.compile("|".join(sources), re.IGNORECASE | re.ASCII).match
+
+
+@functools.lru_cache(maxsize=4096)
+def _suspicion(wording: str) -> tuple[str, bool]:
+    """Returns how a line seems to be a misprinted event, and whether it announces a victory."""
+    first, _, rest = wording.lower().partition(" ")
+    flaw = ""
+    if any(re.search(rf"\b{name}\b", rest) for name in WORDS.get(first, ())[:1]):
+        flaw = f"begins with {first!r}, but does not go on with field=value"
+    return flaw, bool(_WINS.search(wording)) and not _DENIES.search(wording)
 
 
 def _first_match(rules: Pattern, text: str) -> tuple[str, re.Match[str] | None]:
@@ -284,6 +301,9 @@ def _groups(found: re.Match[str]) -> dict[str, str]:
 
 def _pairs(text: str) -> dict[str, str]:
     """Reads ``field=value`` pairs. A value may have spaces, and any text in brackets or quotes."""
+    if _SIMPLE_PAIRS.fullmatch(text):
+        pairs = (pair.partition("=") for pair in reversed(text.split()))
+        return {name: value for name, _, value in pairs if name in _OWN_FIELDS}
     names, depth = [], 0
     for piece in _PIECE.finditer(text):
         if piece[0] in "([{":
@@ -295,13 +315,16 @@ def _pairs(text: str) -> dict[str, str]:
     fields: dict[str, str] = {}
     for name, end in zip(names, [*(n.start() for n in names[1:]), len(text)], strict=False):
         value = text[name.end() : end].strip()
-        if name[1] not in ("value", "votes"):
+        if name[1] == "votes" and (listed := re.match(r"[\[({][^])}]*", value)):
+            value = listed[0]
+        elif name[1] != "value":
             value = value.partition(" ")[0].rstrip(",;.")
-        if value and name[1] in FIELDS[3:]:
+        if value and name[1] in _OWN_FIELDS:
             fields.setdefault(name[1], value)
     return fields
 
 
+@functools.lru_cache(maxsize=256)
 def _name(text: str) -> str:
     """Normalises a server's name, because logs often write S1 in one place and 1 in another."""
     return untrusted.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
@@ -311,7 +334,7 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     numbers = {}
     for name in _NUMBERS:
         if value := fields.get(name):
-            if not re.fullmatch(r"-1|[0-9]{1,19}", value):
+            if not _WHOLE.fullmatch(value):
                 raise ValueError(f"line {line}: {name}={value!r}: must be a whole number")
             # Some implementations use -1 for an empty log, so read -1 as 0.
             numbers[name] = max(0, int(value))
@@ -322,7 +345,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         e.role = _ROLES.get(fields["role"].lower().removeprefix("state"))
     if word in ("candidate", "leader"):
         e.tally = numbers.get("tally")
-        e.counted = tuple(map(_name, re.findall(r"[^][(){}\s,;]+", fields.get("votes", ""))))
+        if "votes" in fields:
+            e.counted = tuple(map(_name, re.findall(r"[^][(){}\s,;]+", fields["votes"])))
     if (vote := fields.get("vote")) and vote.lower() not in _NO_VOTE:
         e.vote = _name(vote)
     elif vote:

@@ -6,9 +6,13 @@ import dataclasses
 
 from electionlab._util import untrusted
 
-_NO_DIGITS = str.maketrans("", "", "0123456789")
 #: Lines are alike if their first characters differ only in digits.
 _COMPARED = 48
+
+
+def wording_of(text: str) -> str:
+    """Returns the beginning of a text without its digits."""
+    return text[:200].encode().translate(None, b"0123456789").decode()
 
 
 @dataclasses.dataclass(slots=True)
@@ -41,8 +45,8 @@ class Unread:
         self.doubt = ""
 
     def add(self, line: int, text: str, reason: str, wording: str = "") -> None:
-        """Counts a line. ``wording`` is the part by which it is grouped, if that is not all."""
-        key = reason, (wording or text)[: 2 * _COMPARED].translate(_NO_DIGITS)[:_COMPARED]
+        """Counts a line. It is grouped by ``wording``, which by default is that of all its text."""
+        key = reason, (wording or wording_of(text))[:_COMPARED]
         if key not in self.groups:
             self.groups[key] = UnreadLines(0, line, untrusted.shown(text, 200), reason)
         self.groups[key].count += 1
