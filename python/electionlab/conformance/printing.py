@@ -6,6 +6,7 @@ would be without that flaw. A violation that then goes away proves nothing about
 
 from __future__ import annotations
 
+import bisect
 import collections
 import dataclasses
 from collections.abc import Callable, Iterator
@@ -13,6 +14,10 @@ from typing import NamedTuple
 
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError
+
+#: To bound the time, the search for killed servers looks at only so many events before a cluster,
+#: and at so many instances of each server.
+_LOOK_BACK, _INSTANCES = 5000, 200
 
 
 class Flaw(NamedTuple):
@@ -117,59 +122,35 @@ def _killed_servers(case: _Case) -> Flaw | None:
     """
     if not case.record.tested:
         return None
-    events = case.cluster.events
+    events, everything = case.cluster.events, case.record.events
+    instances = _Instances()
+    first_event = bisect.bisect_left(everything, events[0].line, key=lambda e: e.line)
+    for e in everything[max(0, first_event - _LOOK_BACK) : first_event]:
+        instances.see(e)
     answered = set(filter(None, map(_grants, events)))
-    answered |= {(m.sender, m.term) for e in events if (m := e.message) and e.kind == "receive"
-                 and m.kind != "VoteReply"}  # fmt: skip
-    ran = {(e.server, e.term) for e in events if e.role == "candidate"}
-    #: For each server, the (term, role) in which its killed instances were last seen.
-    killed: dict[str, set[tuple[int, str | None]]] = collections.defaultdict(set)
-    alive: dict[str, tuple[int, str | None]] = {}
-    reached = 0  # the highest term of the previous cluster
-
-    def see(e: RaftEvent) -> None:
-        if e.kind == "restart" and e.server in alive:
-            killed[e.server].add(alive.pop(e.server))
-        if e.term:
-            term, role = alive.get(e.server, (0, None))
-            alive[e.server] = e.term, e.role or (role if term == e.term else None)
-
-    for e in case.record.events:
-        if e.line >= events[0].line:
-            break
-        if e.kind == "reset" and alive:
-            reached = max(term for term, _ in alive.values())
-            while alive:
-                server, state = alive.popitem()
-                killed[server].add(state)
-        see(e)
-    # The next term that each line's server shows, apart from the line's own term.
-    next_term: dict[RaftEvent, int] = {}
-    ahead: dict[str, tuple[int, int]] = {}
-    for e in reversed(events):
-        if e.term:
-            term, other = ahead.get(e.server, (e.term, e.term))
-            ahead[e.server] = e.term, other if term == e.term else term
-            next_term[e] = ahead[e.server][1]
+    prints_candidates = any(e.role == "candidate" for e in events)
+    next_term = _next_terms(events)
     suspects, highest = set(), 0
     for e in events:
-        states, term = killed[e.server], e.term
+        term, own = e.term, instances.alive.get(e.server, (0, None))
         if term and not e.message and e.kind != "restart":
-            runs = e.role == "candidate" and (e.server, term) not in answered
-            stays = any(term == old and e.role in (None, role) for old, role in states)
-            goes_on = runs and any(old < term <= max(old, reached) + 1 for old, _ in states)
-            own = alive.get(e.server, (0, None))
-            out_of_place = (
-                term > highest + 1
-                or next_term[e] < term
-                or (term < own[0] and (stays or e.role == "candidate"))
-                or (e.role == "leader" and own != (term, "candidate") and bool(ran))
-            )
-            if (stays or goes_on) and out_of_place and own != (term, e.role or own[1]):
+            if e.role == "candidate":
+                alone = (e.server, term) not in answered
+                leaps = alone and term > highest + 1
+                misfit = leaps or (alone and next_term[e] < term) or term <= own[0]
+                killed = instances.may_run(e.server, term, leaps)
+                if alone and instances.restarted.get(e.server) == term - 1:
+                    # Nothing tells the two instances apart, because both may run in this term.
+                    instances.restarted[e.server], misfit = term, True
+            else:
+                ran = own == (term, "candidate") if prints_candidates else own != (term, "follower")
+                unelected = e.role == "leader" and not ran
+                misfit = unelected or term > highest + 1 or next_term[e] < term or term < own[0]
+                killed = instances.may_stay(e.server, term, e.role)
+            if killed and misfit and own != (term, e.role or own[1]):
                 suspects.add(e)
-                states.add((term, e.role))
                 continue
-        see(e)
+        instances.see(e)
         highest = max(highest, term or 0)
     if not suspects:
         return None
@@ -180,6 +161,62 @@ def _killed_servers(case: _Case) -> Flaw | None:
         "tester has killed, so print nothing once rf.killed() is true"
     )
     return Flaw(cause, [e for e in events if e not in suspects])
+
+
+class _Instances:
+    """The (term, role) of each server's living instance, and those of its killed ones."""
+
+    def __init__(self) -> None:
+        self.alive: dict[str, tuple[int, str | None]] = {}
+        self._killed: dict[str, collections.deque[tuple[int, str | None]]]
+        self._killed = collections.defaultdict(lambda: collections.deque(maxlen=_INSTANCES))
+        #: For each server that restarted in this cluster, the term of its killed instance.
+        self.restarted: dict[str, int] = {}
+        self._reached = 0  # the highest term of the previous cluster
+
+    def see(self, e: RaftEvent) -> None:
+        if e.kind == "reset" and self.alive:
+            self._reached = max(term for term, _ in self.alive.values())
+            for server, state in self.alive.items():
+                self._killed[server].append(state)
+            self.alive = {}
+        if e.kind == "reset":
+            self.restarted = {}
+        if e.kind == "restart" and e.server in self.alive:
+            self.restarted[e.server] = self.alive[e.server][0]
+            self._killed[e.server].append(self.alive.pop(e.server))
+        if e.term:
+            term, role = self.alive.get(e.server, (0, None))
+            self.alive[e.server] = e.term, e.role or (role if term == e.term else None)
+
+    def may_stay(self, server: str, term: int, role: str | None) -> bool:
+        """Whether a killed instance was last seen in this term and role."""
+        return any(term == old and role in (None, was) for old, was in self._killed[server])
+
+    def may_run(self, server: str, term: int, leaps: bool) -> bool:
+        """Whether a killed instance may run in this term, which is then remembered for it.
+
+        If the term ``leaps`` beyond those of the living cluster, any older instance may.
+        """
+        killed = self._killed[server]
+        if (term, "candidate") in killed:
+            return True
+        if any(old < term and (leaps or term <= max(old, self._reached) + 1) for old, _ in killed):
+            killed.append((term, "candidate"))
+            return True
+        return False
+
+
+def _next_terms(events: list[RaftEvent]) -> dict[RaftEvent, int]:
+    """Returns for each event the next other term that its server shows, or else its own term."""
+    found = {}
+    ahead: dict[str, tuple[int, int]] = {}
+    for e in reversed(events):
+        if e.term:
+            term, other = ahead.get(e.server, (e.term, e.term))
+            found[e] = other if term == e.term else term
+            ahead[e.server] = e.term, found[e]
+    return found
 
 
 def _spaced_values(case: _Case) -> Flaw | None:

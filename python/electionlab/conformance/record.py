@@ -8,7 +8,7 @@ import functools
 import itertools
 from typing import Any, NamedTuple
 
-from electionlab.conformance.readers.unread import Unread
+from electionlab.conformance.unread import Unread
 
 #: A cluster configuration as (voters, outgoing voters). The outgoing voters are empty except during
 #: a joint-consensus membership change.
@@ -229,15 +229,19 @@ class Record:
         if self.format != "text":
             return [self]
         found = []
-        for reset, group in itertools.groupby(self.events, lambda e: e.kind == "reset"):
-            if not reset:
-                cluster = dataclasses.replace(self, events=list(group))
-                voters = self.members.get(cluster.events[0].line, ())
-                cluster.servers = in_order(set(voters).union(*(e.names for e in cluster.events)))
-                if voters:
-                    cluster.voters, cluster.fixed = (voters, ()), True
-                found.append(cluster)
+        for events, names in self._parts:
+            voters = self.members.get(events[0].line, ())
+            cluster = dataclasses.replace(self, events=events, servers=in_order({*names, *voters}))
+            if voters:
+                cluster.voters, cluster.fixed = (voters, ()), True
+            found.append(cluster)
         return found
+
+    @functools.cached_property
+    def _parts(self) -> list[tuple[list[RaftEvent], set[str]]]:
+        groups = itertools.groupby(self.events, lambda e: e.kind == "reset")
+        parts = [list(events) for reset, events in groups if not reset]
+        return [(events, {name for e in events for name in e.names}) for events in parts]
 
     @functools.cached_property
     def first_term(self) -> int:

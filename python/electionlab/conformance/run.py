@@ -19,10 +19,10 @@ from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.conformance.partial.search import explain
 from electionlab.conformance.readers import etcd, native, text
-from electionlab.conformance.readers.unread import UnreadLines
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import RULES, BrokenRuleError, OutOfStepsError, StepLimit, listed
 from electionlab.conformance.spec import MAX_SERVERS
+from electionlab.conformance.unread import UnreadLines
 from electionlab.protocols.catalog import Protocol
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import FORMAT, Trace
@@ -349,8 +349,8 @@ def _without_flaws(
     its likely cause as the doubt.
     """
     first, causes = found, []
-    while found.broken:
-        for flaw in printing.flaws(record, cluster, found.broken, guess_restarts):
+    while refusal := found.broken:
+        for flaw in printing.flaws(record, cluster, refusal, guess_restarts):
             if flaw.cause in causes:
                 continue
             cured = dataclasses.replace(cluster, events=flaw.events)
@@ -360,7 +360,7 @@ def _without_flaws(
                 explain(cured, cured.events, missing, StepLimit(len(cured.events)))
             except BrokenRuleError as broken:
                 # The cure may only have moved the violation, or have caused an earlier one.
-                if broken.line <= found.broken.line:
+                if broken.line <= refusal.line:
                     continue
                 again = _Finding(missing, broken)
             cluster, found = cured, again
@@ -408,8 +408,9 @@ def _find(record: Record, asked: str | None) -> _Finding:
 
 def _obstacle(record: Record) -> str:
     """Returns the reason why a recorded run cannot be checked at all, or "" if it can."""
-    if len(record.servers) > MAX_SERVERS:
-        return f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
+    most = max((len(cluster.servers) for cluster in record.clusters()), default=0)
+    if most > MAX_SERVERS:
+        return f"the record names {most} servers, but the model has {MAX_SERVERS}"
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"

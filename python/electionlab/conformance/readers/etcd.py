@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from typing import Any
 
 from electionlab._util.untrusted import MAX_TEXT, check_nesting, shown
-from electionlab.conformance.readers.unread import Unread
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
@@ -19,6 +18,7 @@ from electionlab.conformance.record import (
     in_order,
     number,
 )
+from electionlab.conformance.unread import Unread
 
 _ROLES = {
     "StateFollower": "follower", "StatePreCandidate": "follower", "StateCandidate": "candidate",

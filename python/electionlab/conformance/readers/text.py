@@ -12,8 +12,8 @@ from pathlib import Path
 from electionlab._util import untrusted
 from electionlab._util.validation import no_such
 from electionlab.conformance.readers import tester
-from electionlab.conformance.readers.unread import wording_of
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
+from electionlab.conformance.unread import wording_of
 from electionlab.logs.lines import COLOUR
 
 #: The keys are the kinds of event that a text log can report. Each value lists the fields that such
@@ -217,7 +217,6 @@ class _Reader:
         if word == "grant" and e.message:
             self._grants[e.server, e.message.receiver] = e.message.term
         self._texts[e.line] = text
-        self._names.update(e.names)
         term, role = self.shown.get(e.server, (None, None))
         if e.kind == "restart" or e.term not in (None, term):
             term, role = e.term, None
@@ -233,7 +232,8 @@ class _Reader:
                 "and no line matches the pattern (the ready one expects lines like "
                 "'008258 VOTE S1 ...')"
             )
-        record.servers, record.tested = in_order(self._names), self.clusters.tested
+        record.servers = in_order(self._names.union(*(c.servers for c in record.clusters())))
+        record.tested = self.clusters.tested
         for e in self.clusters.leftovers:
             record.unread.add(e.line, self._texts[e.line], "comes from a killed server", e.kind)
         if self._doubts:
@@ -332,8 +332,8 @@ def _name(text: str) -> str:
 
 def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     numbers = {}
-    for name in _NUMBERS:
-        if value := fields.get(name):
+    for name, value in fields.items():
+        if name in _NUMBERS:
             if not _WHOLE.fullmatch(value):
                 raise ValueError(f"line {line}: {name}={value!r}: must be a whole number")
             # Some implementations use -1 for an empty log, so read -1 as 0.
