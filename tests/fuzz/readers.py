@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import atexit
 import hashlib
+import io
 import json
 import os
 import re
 import shutil
 import struct
+import tarfile
 import tempfile
 import warnings
+import zipfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -324,6 +327,21 @@ def _incidents() -> list[bytes]:
     return found
 
 
+def _bundles() -> list[bytes]:
+    """A short log as a zip file, a tar file, a CSV export, wrapped in JSON, and without dates."""
+    line = "2031-02-02 02:02:02.000000 I | raft: 1f became leader at term 3"
+    zipped, tarred = io.BytesIO(), io.BytesIO()
+    with zipfile.ZipFile(zipped, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr(zipfile.ZipInfo("a.log"), line)
+    with tarfile.open(fileobj=tarred, mode="w") as tar:
+        entry = tarfile.TarInfo("a.log")
+        entry.size = len(line)
+        tar.addfile(entry, io.BytesIO(line.encode()))
+    wrapped = json.dumps({"labels": {"pod": "a"}, "line": line, "time": 1927764122000})
+    texts = (f'time,pod,message\n1927764122,a,"{line}"', wrapped, line[11:])
+    return [zipped.getvalue(), tarred.getvalue()[:2048], *map(str.encode, texts)]
+
+
 def _read_metrics(path: Path) -> None:
     family = "hashicorp" if b"lastContact" in path.read_bytes() else "etcd"
     read_metrics(family, path, dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second")))
@@ -384,6 +402,7 @@ READERS: dict[str, Reader] = {
     ),
     "logs": Reader(_read_logs, _logs),
     "audit": Reader(_try("audit.log", _audit), _incidents),
+    "bundle": Reader(_try("bundle", _audit), _bundles),
 }
 
 

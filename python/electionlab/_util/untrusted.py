@@ -3,13 +3,12 @@
 It also limits the CPU time and memory for replaying a trace file.
 
 Homework, traces and descriptions of runs may come from strangers. All such files are opened through
-this module, and any text from them is escaped with `shown` before it is printed.
+this module or `log_files`, and any text from them is escaped with `shown` before it is printed.
 """
 
 from __future__ import annotations
 
 import codecs
-import contextlib
 import errno
 import gzip
 import io
@@ -21,7 +20,7 @@ import stat
 import sys
 import unicodedata
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
 from electionlab import _core
@@ -51,7 +50,6 @@ _KINDS = {
 #: The maximum number of members (concatenated streams) in a gzip file. The size limit is not
 #: enough, because even an empty member takes time to decompress.
 _MAX_MEMBERS = 10_000
-_BLOCK = 1 << 20
 _NOT_STRUCTURE = bytes(set(range(256)) - set(b'"[]{}'))
 
 
@@ -139,51 +137,6 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
     if not end and len(data) == MAX_TEXT:
         end = len(data)
     return data[:end].split(b"\n")[:-1], read + end
-
-
-def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
-    """Reads a log file of any size, and yields it in blocks of whole lines.
-
-    A gzip file is decompressed.
-
-    The path "-" is the standard input. The pipe of a shell's ``<(command)`` is accepted too. A
-    named pipe is rejected, because opening it blocks forever if nobody writes to it. A line of
-    several megabytes is broken into pieces.
-
-    Raises:
-        UntrustedFileError: The path is not a regular file, or the rest of a gzip file is damaged.
-        OSError: The file cannot be read.
-    """
-    with contextlib.ExitStack() as stack:
-        if os.fspath(path) == "-":
-            file: Any = sys.stdin.buffer
-        else:
-            found = os.stat(path)
-            inherited = os.fspath(path).startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin"))
-            if not (inherited and stat.S_ISFIFO(found.st_mode)):
-                require_regular_file(found, path)
-            file = stack.enter_context(open(path, "rb"))
-        if not hasattr(file, "peek"):
-            file = io.BufferedReader(file)
-        if file.peek(2)[:2] == b"\x1f\x8b":
-            file = stack.enter_context(gzip.GzipFile(fileobj=file))
-        pending = bytearray()
-        try:
-            chunks: Iterator[bytes] = iter(lambda: file.read1(_BLOCK), b"")
-            # Convert a log that starts with a UTF-16 byte order mark to UTF-8. Windows PowerShell
-            # writes such logs.
-            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):
-                chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
-            for data in chunks:
-                pending += data
-                if len(pending) >= _BLOCK:
-                    end = pending.rfind(b"\n") + 1 or len(pending)
-                    yield bytes(pending[:end]).removesuffix(b"\n") + b"\n"
-                    del pending[:end]
-        except (EOFError, gzip.BadGzipFile, zlib.error):
-            yield bytes(pending[: pending.rfind(b"\n") + 1])
-            raise UntrustedFileError("the gzip file is truncated or damaged") from None
-        yield bytes(pending) + b"\n"
 
 
 def log_tail(path: str | os.PathLike[str], limit: int = 1500) -> str:

@@ -9,11 +9,16 @@ import textwrap
 from typing import Any
 
 from electionlab.auditing.timeline import seconds
+from electionlab.logs.lines import UNDATED_BEFORE
+
+#: How ISO 8601-2 writes a date that is not known.
+NO_DATE = "XXXX-XX-XX"
 
 
 def iso(at: datetime.datetime) -> str:
-    """Formats a time in UTC as ISO 8601, with milliseconds."""
-    return at.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    """Formats a time in UTC as ISO 8601, with milliseconds. An unknown date is `NO_DATE`."""
+    text = at.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return NO_DATE + text[10:] if at.timestamp() < UNDATED_BEFORE else text
 
 
 @dataclasses.dataclass(frozen=True)

@@ -45,7 +45,7 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
     Raises:
         ValueError: The files are not the logs of one cluster.
     """
-    form, notes = _format_of(logs)
+    form = _format_of(logs)
     if form is ZOOKEEPER:
         _drop_strangers(logs)
     events = [event for log in logs for event in log.events.get(form, ())]
@@ -69,7 +69,7 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
         members,
         names,
         0,
-        notes,
+        [],
         {log.name: log.began for log in logs},
     )
     if form is ETCD:
@@ -82,30 +82,16 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
     return record
 
 
-def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
-    notes, found = [], {}
+def _format_of(logs: Sequence[Log]) -> Format:
+    found = {}
     for log in logs:
-        name = shown(log.name, 200)
-        if log.damage and not log.events:
-            raise ValueError(f"{name}: {log.damage}")
-        if log.empty:
-            notes.append(f"{name} is empty.")
-        elif not log.events:
-            raise ValueError(
-                f"{name}: not recognised; must be the log of an etcd, Consul, Nomad, Vault "
-                "(hashicorp/raft) or ZooKeeper server, as plain or gzipped text"
-            )
-        elif log.damage:
-            notes.append(f"{name} was read only in part, because {log.damage}.")
         for form, events in log.events.items():
             if any(event.kind not in ("stop", "died") for event in events):
-                found[form] = name
+                found[form] = shown(log.name, 200)
     if len(found) > 1:
         which = " and ".join(f"{form.name} in {name}" for form, name in found.items())
         raise ValueError(f"the logs are from different systems ({which}): pass one cluster's logs")
-    if all(log.empty for log in logs):
-        raise ValueError(f"{shown(logs[0].name, 200)}: is empty; must be the log of a server")
-    return next(iter(found or [form for log in logs for form in log.events])), notes
+    return next(iter(found or [form for log in logs for form in log.events]))
 
 
 def _drop_strangers(logs: Sequence[Log]) -> None:

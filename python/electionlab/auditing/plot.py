@@ -14,7 +14,7 @@ from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
 
-from electionlab.auditing.changes import Change
+from electionlab.auditing.changes import NO_DATE, Change, iso
 from electionlab.auditing.to_trace import NO_LOG
 from electionlab.logs.lines import utc
 from electionlab.plot import sizes, style
@@ -52,10 +52,11 @@ def plot_changes(
     last = first + datetime.timedelta(milliseconds=trace.end_ms)
     days = AutoDateLocator(minticks=2, maxticks=7).tick_values(first, last)  # type: ignore[no-untyped-call]
     ticks = [at for at in num2date(days) if first <= at <= last]  # type: ignore[no-untyped-call]
-    form = "%m-%d %H:%M" if (last - first).days else "%H:%M:%S.%f"
+    day = iso(first)[:10]
+    form = "%m-%d %H:%M" if (last - first).days and day != NO_DATE else "%H:%M:%S.%f"
     labels = [at.strftime(form)[:12].removesuffix(".000") for at in ticks]
     ax.set_xticks([(at.timestamp() - began) * 1e3 for at in ticks], labels=labels)
-    ax.xaxis.label.set_text(f"UTC, {first:%Y-%m-%d} (shaded: no working leader)")
+    ax.xaxis.label.set_text(f"UTC, {day} (shaded: no working leader)")
     return ax
 
 

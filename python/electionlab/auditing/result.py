@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
-from electionlab.auditing.changes import Change, Member, iso, wrapped
+from electionlab.auditing.changes import NO_DATE, Change, Member, iso, wrapped
+from electionlab.auditing.files import LogFile, how_much_was_read
 from electionlab.auditing.html_report import report_of
 from electionlab.auditing.timeline import seconds
 from electionlab.auditing.to_trace import Views
@@ -52,6 +53,7 @@ class Audit:
         settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
         crash_failover_ms: The 1st and 99th percentile of the simulated failover time after a crash
             with these settings, or None if they are assumed or cannot be simulated.
+        files: How much of each file was read and understood.
         notes: What was missing or odd in the logs.
         warning_signs: The signs of trouble in each member's log, also if the leader stayed.
         next_steps: What to do next, as sentences.
@@ -64,6 +66,7 @@ class Audit:
     heartbeat_ms: float
     settings_source: str
     crash_failover_ms: tuple[int, int] | None
+    files: tuple[LogFile, ...]
     notes: tuple[str, ...]
     warning_signs: tuple[WarningSign, ...]
     next_steps: tuple[str, ...]
@@ -80,13 +83,14 @@ class Audit:
 
     @property
     def remarks(self) -> list[str]:
-        """The report's sentences about the timeout, the failover time and the clock offsets."""
+        """The report's sentences about the input, the timeout, the failover time and the clocks."""
         timeout = seconds(self.election_timeout_ms / 1e3)
         found = [
+            how_much_was_read(self.files),
             "Election timeout: not in these logs, so durations that depend on it are left out. The "
             f"causes assume {timeout}; set it with --election-timeout."
             if self.settings_source == "assumed"
-            else f"Election timeout: {timeout} ({_SOURCES[self.settings_source]})."
+            else f"Election timeout: {timeout} ({_SOURCES[self.settings_source]}).",
         ]
         if self.crash_failover_ms:
             low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
@@ -122,6 +126,7 @@ class Audit:
         """Returns the audit as the dict that ``--json`` prints."""
         return {name: value for name, value in vars(self).items() if name != "_views"} | {
             "members": [dataclasses.asdict(member) for member in self.members],
+            "files": [dataclasses.asdict(file) for file in self.files],
             "changes": [change.summary() for change in self.changes],
             "warning_signs": [sign.summary() for sign in self.warning_signs],
         }
@@ -133,7 +138,8 @@ class Audit:
 
         frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))
         frame = frame.astype({"term": "Int64", "without_leader_ms": "Int64"})
-        return frame.assign(at=pd.to_datetime(frame["at"], utc=True))
+        undated = frame["at"].astype(str).str.startswith(NO_DATE)
+        return frame.assign(at=pd.to_datetime(frame["at"].mask(undated), utc=True))
 
     @property
     def trace(self) -> ObservedTrace:

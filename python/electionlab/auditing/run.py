@@ -12,12 +12,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from electionlab._util.call_errors import explained
-from electionlab._util.untrusted import log_blocks, shown
+from electionlab._util.untrusted import shown
 from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
 from electionlab.auditing.all_down import with_outage_of_all
 from electionlab.auditing.causes import after_unseen_leader, judge
 from electionlab.auditing.changes import Change, Evidence, Member, iso
 from electionlab.auditing.clocks import Clock, align
+from electionlab.auditing.files import read_logs
 from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
 from electionlab.auditing.members import MAX_MEMBERS, record_of
@@ -32,7 +33,6 @@ from electionlab.auditing.warning_signs import warning_signs
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.lines import utc
-from electionlab.logs.scan import scan
 
 #: The folder with example logs from a real three-member etcd cluster. Its leader changes were
 #: caused on purpose.
@@ -54,8 +54,9 @@ def audit(
 
     Args:
         paths: The logs of some or all members of an etcd, Consul, Nomad, Vault or ZooKeeper
-            cluster, in any order. They may be gzipped or rotated. A folder stands for the files
-            in it, and "-" for the standard input.
+            cluster, in any order. They may be gzipped or rotated. A folder, a zip file or a tar
+            file stands for the files in it, and "-" for the standard input. Files that are not
+            such logs are skipped with a note.
         example: Audit the logs of a real etcd cluster that come with the package.
         election_timeout_ms: The election timeout (ZooKeeper: tickTime times syncLimit). By default
             it is read from the logs.
@@ -64,7 +65,7 @@ def audit(
         members: The number of voting members. By default it is read from the logs.
 
     Raises:
-        ValueError: The files are empty, of an unknown format, or from more than one cluster.
+        ValueError: No file is in a known format, or the logs are from more than one cluster.
         OSError: A file cannot be read.
 
     Example:
@@ -80,8 +81,7 @@ def audit(
         )
     )
     size = None if members is None else whole_number("members", members, 1, MAX_MEMBERS)
-    files = _files(paths, example)
-    logs = [scan(name, log_blocks(path)) for name, path in files.items()]
+    logs, files, about_files = read_logs(_paths(paths, example))
     record = record_of(logs)
     record.size = size or record.size
     complete(record)
@@ -110,28 +110,22 @@ def audit(
         crash_failover_ms=(round(expected[0] * 1e3), round(expected[1] * 1e3))
         if expected
         else None,
-        notes=(*record.notes, *_about_logs(record), *_about_terms(record, terms)),
+        files=files,
+        notes=(*about_files, *record.notes, *_about_logs(record), *_about_terms(record, terms)),
         warning_signs=signs,
         next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed")),
         _views=Views(record, cases),
     )
 
 
-def _files(paths: Paths, example: bool) -> dict[str, Path]:
+def _paths(paths: Paths, example: bool) -> dict[str, Path]:
     several = isinstance(paths, Iterable) and not isinstance(paths, (str, bytes))
     given = [path_of("paths", path) for path in (paths if several else [paths])]  # type: ignore[union-attr]
     if example:
         if given:
             raise ValueError(f"paths={str(given[0])!r}: must be left out for the example")
         return {path.name: path for path in sorted(EXAMPLE.iterdir())}
-    files = [
-        file
-        for path in given
-        for file in (filter(Path.is_file, path.rglob("*")) if path.is_dir() else [path])
-    ]
-    if not files:
-        raise ValueError(f"paths={list(map(str, given))}: must name at least one log file")
-    return {"stdin" if str(file) == "-" else str(file): file for file in sorted(files)}
+    return {"stdin" if str(path) == "-" else str(path): path for path in sorted(given)}
 
 
 def _incidents(

@@ -24,7 +24,9 @@ def _time(text: str) -> Any:
 def audit(
     logs: Annotated[
         list[Path] | None,
-        typer.Argument(metavar="LOG...", help="Log files or folders; - is the standard input."),
+        typer.Argument(
+            metavar="LOG...", help="Log files, folders or archives; - is the standard input."
+        ),
     ] = None,
     example: Annotated[bool, typer.Option("--example", help="Use bundled etcd logs.")] = False,
     election_timeout: Annotated[

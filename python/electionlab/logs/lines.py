@@ -8,6 +8,7 @@ import functools
 import json
 import math
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from electionlab._util.untrusted import check_nesting
@@ -16,6 +17,12 @@ _MONTHS = "Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec"
 _STAMP = re.compile(
     rf"(?P<day>2\d\d\d[-/]\d\d[-/]\d\d|(?:{_MONTHS}) [ \d]?\d)[T ](?P<clock>\d\d:\d\d:\d\d)"
     r"(?:[.,](?P<fraction>\d{1,9}))?(?P<zone>Z| UTC| ?[-+]\d\d:?\d\d)?",
+    re.ASCII,
+)
+#: A time of day without a date. It has the same groups as `_STAMP`.
+_CLOCK = re.compile(
+    r"(?<![\w:.])(?P<day>)(?P<clock>(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(?![\d]|:\w)"
+    r"(?:[.,](?P<fraction>\d{1,9}))?(?P<zone> [AP]M\b|)",
     re.ASCII,
 )
 COLOUR = re.compile(r"\x1b\[[\d;]*m")
@@ -30,6 +37,19 @@ _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))'
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
 #: The offsets of all time zones are multiples of this many seconds (15 minutes).
 ZONE_STEP = 900
+DAY = 86_400
+#: Times without a date are put on a day early in 1970. Dates are read only from 2000 on, so every
+#: time before this one (in 1990) is known to have no date.
+UNDATED_BEFORE = 7305 * DAY
+#: The names under which log collectors and exports store a line's time and its origin, best first.
+TIME_FIELDS = (
+    "ts", "@timestamp", "timestamp", "time", "__realtime_timestamp", "_time", "date", "datetime",
+    "timegenerated", "timeunixnano",
+)  # fmt: skip
+HOST_FIELDS = (
+    "pod", "pod_name", "podname", "_hostname", "hostname", "host", "instance", "node", "computer",
+    "container_name", "@logstream", "logstreamname",
+)  # fmt: skip
 
 
 @dataclasses.dataclass(slots=True)
@@ -37,7 +57,8 @@ class Line:
     """A log line without the prefix or JSON wrapper that a log collector added.
 
     Attributes:
-        at: Seconds since 1970. A time without a zone is taken as UTC.
+        at: Seconds since 1970. A time without a zone is taken as UTC. For a time without a date,
+            see `UNDATED_BEFORE`.
         coarse: Whether the time has only whole seconds.
         zoned: Whether the time zone is known.
         source: The host, pod or container that a log collector named, if any.
@@ -94,27 +115,94 @@ def split(text: str, keyword: str, year: int) -> Line | None:
         return None
 
 
+def flaw(text: str) -> str:
+    """Returns why a line cannot be parsed, or "" if nothing is wrong with its form."""
+    if found := _OBJECT.match(text) or re.search(r'\{ ?"(?:@?level|log|ts)"', text):
+        try:
+            check_nesting(text[found.start() :].encode())
+            fields = json.loads(text[found.start() :])
+        except ValueError:
+            return "damaged JSON"
+        text = f"{_time_in(fields)} {text}"
+    return "" if _STAMP.search(text) or _CLOCK.search(text) else "no readable time"
+
+
+def has_no_year(text: str) -> bool:
+    """Whether a line has dates, but only in the style of syslog, which omits the year."""
+    days = [stamp["day"] for stamp in _STAMP.finditer(text)]
+    return bool(days) and all(day[0].isalpha() for day in days)
+
+
+def stamp_of(value: object) -> str:
+    """Converts the time field of a record to a timestamp, or to "" if it holds no time.
+
+    A number counts seconds, milliseconds, microseconds or nanoseconds since 1970.
+    """
+    text = str(value)
+    if number := re.fullmatch(r"(\d{10})((?:\d{3}){0,3})(?:\.(\d+))?", text, re.ASCII):
+        return _iso(float(f"{number[1]}.{number[2]}{number[3] or 0}"))
+    return stamp[0] if (stamp := _STAMP.search(text) or _CLOCK.search(text)) else ""
+
+
+def _time_in(fields: dict[str, Any]) -> str:
+    return next(filter(None, (stamp_of(v) for v in _values(fields, TIME_FIELDS))), "")
+
+
+def _values(fields: dict[str, Any], names: tuple[str, ...]) -> Iterator[Any]:
+    if names[0] in fields:  # the common case, which needs no search
+        yield fields[names[0]]
+    lower = {name.lower(): value for name, value in fields.items()}
+    yield from (lower[name] for name in names if name in lower)
+
+
+def _host_in(fields: dict[str, Any]) -> str:
+    for value in _values(fields, HOST_FIELDS):
+        name = value.get("name") if isinstance(value, dict) else value
+        if isinstance(name, str) and re.fullmatch(r"[\w.:/@-]{1,260}", name):
+            return name
+    inner = (fields.get(name) for name in ("kubernetes", "labels", "resource", "stream"))
+    return next(filter(None, (_host_in(one) for one in inner if isinstance(one, dict))), "")
+
+
 def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> Line | None:
-    # Docker's json-file driver wraps the original line in the field "log".
-    if "log" in fields:
-        return split(f"{front}{fields.get('time', '')} {fields['log']}", keyword, year)
     # `journalctl -o json` wraps the original line in the field "MESSAGE".
     if "MESSAGE" in fields:
-        when = _iso(int(fields.get("__REALTIME_TIMESTAMP", 0)) / 1e6)
         source = f"{fields.get('_HOSTNAME', 'host')} unit[{fields.get('_PID', 0)}]:"
-        return split(f"{when} {source} {fields['MESSAGE']}", keyword, year)
-    message = str(fields.get("msg") or fields.get("@message") or fields.get("message"))
-    time = fields.get("ts") or fields.get("@timestamp") or fields.get("timestamp", "")
-    stamp = _STAMP.match(time if isinstance(time, str) else _iso(time))
-    if not stamp or keyword not in message:
+        return split(f"{_time_in(fields)} {source} {fields['MESSAGE']}", keyword, year)
+    # If a record has a message, its other fields may hold text from a client, and do not count.
+    names = [name for name in ("log", "msg", "@message", "message") if fields.get(name)]
+    name = next((name for name in names or fields if keyword in str(fields[name])), None)
+    if name is None:
         return None
-    at = _seconds(stamp, year)
-    return Line(at, not stamp["fraction"], bool(stamp["zone"]), _source(front), message, fields)
+    inner = fields[name]
+    if name in ("msg", "@message", "message") and not _is_whole_line(name, inner, keyword):
+        time = _time_in(fields)
+        stamp = _STAMP.match(time) or _CLOCK.match(time) or _STAMP.search(front)
+        if not stamp:
+            return None
+        at = _seconds(stamp, year)
+        return Line(at, not stamp["fraction"], _is_zoned(stamp), _source(front), inner, fields)
+    front = f"{front}{_time_in(fields)} {_host_in(fields)} "
+    if isinstance(inner, dict):
+        return _structured(front, inner, keyword, year)
+    return split(front + inner, keyword, year) if isinstance(inner, str) else None
+
+
+def _is_whole_line(name: str, message: object, keyword: str) -> bool:
+    """Whether a record's message is a wrapped log line, as opposed to only the text of one."""
+    if not isinstance(message, str) or (name == "message" and "=" in message):
+        return True
+    end = message.index(keyword)
+    return any(start.search(message, 0, end) for start in (_OBJECT, _STAMP, _CLOCK))
+
+
+def _is_zoned(stamp: re.Match[str]) -> bool:
+    return bool(stamp["day"] and stamp["zone"])
 
 
 def _plain(text: str, keyword: str, year: int) -> Line | None:
     end = text.index(keyword)
-    stamps = list(_STAMP.finditer(text, 0, end))
+    stamps = list(_STAMP.finditer(text, 0, end)) or list(_CLOCK.finditer(text, 0, end))
     if not stamps or '"' in text[:end]:
         return None
     outer, own = stamps[0], stamps[-1]
@@ -123,14 +211,14 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     program = _PROGRAM.match(text, own.end())
     source = _source(text[: program.end() if program else own.start()])
     at = _seconds(own, year)
-    line = Line(at, not own["fraction"], bool(own["zone"]), source, text[own.end() :])
+    line = Line(at, not own["fraction"], _is_zoned(own), source, text[own.end() :])
     # The line has a second timestamp, which a log collector added. Use it to fill in the time zone
     # or the fraction of a second if the server's own timestamp lacks them.
     if outer is not own:
         ahead = _seconds(outer, year) - at
         zone = round(ahead / ZONE_STEP) * ZONE_STEP
         if abs(ahead - zone) < 60 and abs(zone) <= 14 * 3600:
-            if outer["zone"] and not line.zoned:
+            if _is_zoned(outer) and not line.zoned:
                 line.at, line.zoned = at + zone, True
             if line.coarse and 0 < ahead - zone < 1.1:
                 line.at, line.coarse = line.at + ahead - zone, False
@@ -138,7 +226,10 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
 
 
 def _source(front: str) -> str:
-    return front and " ".join(_NOT_A_SOURCE.sub("", _STAMP.sub("", front)).split()).strip("[|: ")
+    if not front:
+        return ""
+    words = _CLOCK.sub("", _NOT_A_SOURCE.sub("", _STAMP.sub("", front))).split()
+    return " ".join(words).strip("[|: ")
 
 
 def utc(seconds: float) -> datetime.datetime:
@@ -154,6 +245,8 @@ def _iso(seconds: float) -> str:
 def _seconds(stamp: re.Match[str], year: int) -> float:
     day, clock, fraction, zone = stamp.groups("")
     since = int(clock[:2]) * 3600 + int(clock[3:5]) * 60 + float(f"{clock[6:]}.{fraction}")
+    if not day:
+        return 100 * DAY + (since % (DAY / 2) + DAY / 2 * (zone == " PM") if zone else since)
     return _midnight(day, zone.strip(), year) + since
 
 

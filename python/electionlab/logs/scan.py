@@ -16,8 +16,9 @@ from collections.abc import Iterable, Iterator
 
 from electionlab._util.untrusted import UntrustedFileError
 from electionlab.logs.events import Format, LogEvent
+from electionlab.logs.exports import without_csv
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
-from electionlab.logs.lines import duration, first_time
+from electionlab.logs.lines import duration, first_time, flaw
 
 #: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
 #: `KEPT` of them. It starts counting again when the server starts or the leader changes.
@@ -32,6 +33,8 @@ _STALL_LENGTH = re.compile(
     rb"(?:took|exceeded-duration|timeout for|duration of|approximately)\W{1,6}(\d[\d.hmnus]*)"
 )
 _LONGEST_LINE = 8000
+#: Unreadable lines are counted only up to this number per file, which limits memory use.
+MAX_UNREAD = 100_000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
 
@@ -52,6 +55,16 @@ class Log:
     damage: str = ""
     #: The kinds of event of which lines may have been dropped.
     thinned: set[str] = dataclasses.field(default_factory=set)
+    lines: int = 0
+    #: The numbers of the lines that have a keyword but could not be read, and the reason for each.
+    unread: dict[int, str] = dataclasses.field(default_factory=dict)
+    #: How many lines were dropped because they repeat others.
+    repeated: int = 0
+
+    @property
+    def recognised(self) -> bool:
+        """Whether the file is in one of the known formats."""
+        return bool(self.events)
 
 
 def scan(name: str, blocks: Iterable[bytes]) -> Log:
@@ -59,7 +72,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
     log, lines = Log(name), 1
     scanners: dict[Format, _Scanner] = {}
     try:
-        for block in blocks:
+        for block in without_csv(blocks):
             log.began = log.began or first_time(block[:10_000].decode(errors="replace"))
             log.empty = log.empty and not block.strip()
             if lines < 100_000 or not scanners:
@@ -73,6 +86,10 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
         log.damage = str(error)
     log.events = {form: scanner.finish() for form, scanner in scanners.items()}
     log.thinned = {kind for scanner in scanners.values() for kind in scanner.thinned}
+    log.lines = lines - 1
+    for scanner in scanners.values():
+        log.unread |= scanner.unread
+        log.repeated += scanner.repeated
     return log
 
 
@@ -95,6 +112,8 @@ class _Scanner:
         self.thinned: set[str] = set()
         self._longest: dict[str, tuple[float, _Hit]] = {}
         self._news: dict[str, bytes] = {}
+        self.unread: dict[int, str] = {}
+        self.repeated, self._last_dropped = 0, 0
 
     def read(self, block: bytes, first_line: int) -> None:
         if year := _YEAR.search(block, 0, 100_000):
@@ -113,6 +132,8 @@ class _Scanner:
                 self._parse(*hit)
             else:
                 held = self._held[word]
+                if len(held) == KEPT:
+                    self._drop(held[0][0])
                 if len(held) == KEPT and word in self._stalls:
                     self._keep_if_longest(held[0])
                 held.append(hit)
@@ -140,6 +161,16 @@ class _Scanner:
             before = start
             if end - start <= _LONGEST_LINE:
                 yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
+            else:
+                self._skip(number, "too long")
+
+    def _skip(self, number: int, reason: str) -> None:
+        if len(self.unread) < MAX_UNREAD:
+            self.unread[number] = reason
+
+    def _drop(self, number: int) -> None:
+        self.repeated += number != self._last_dropped  # a line may have several keywords
+        self._last_dropped = number
 
     def _is_news(self, hit: _Hit) -> bool:
         """Whether this log line names a different leader than the previous line of its kind."""
@@ -177,8 +208,13 @@ class _Scanner:
         key = hash((word, line))
         self._repeats += key in self._seen
         if key in self._seen and self._repeats > 10:
+            self._drop(number)
             return False
-        events = list(self._form.events(line.decode(errors="replace").strip(), word, self._year))
+        text = line.decode(errors="replace").strip()
+        events = list(self._form.events(text, word, self._year))
+        wanted = (re.search(rule.pattern, text) for rule in self._form.rules[word])
+        if not events and any(wanted) and (why := flaw(text)):
+            self._skip(number, why)
         for event in events:
             event.file, event.line = self._name, number
             # Java prints the reason for a failure on the next line.

@@ -348,14 +348,16 @@ def test_a_truncated_and_an_empty_file_get_a_note(tmp_path: Path) -> None:
     (tmp_path / "none").touch()
     audit = el.audit([tmp_path, *others])
     assert facts(audit) == facts(whole("example"))
-    assert re.search("cut was read only in part.*none is empty", " ".join(audit.notes))
+    assert re.search(
+        "only a part of .*cut, .*Skipped .*none, because it is empty", " ".join(audit.notes)
+    )
 
 
 def test_bad_input_says_what_is_wrong(tmp_path: Path) -> None:
     etcd, zookeeper = files_of("example"), files_of("zookeeper-3.9")
     cases = {
         "a: is empty": {"a": []},
-        "a: not recognised": etcd | {"a": ["E0301 03:12:00 etcdserver: leader changed"]},
+        "a: not recognised": {"a": ["kind: Pod"]},
         "different systems": etcd | {"a": zookeeper["member1.log"]},
         "different clusters.*cluster id": etcd | {"a": files_of("etcd-3.7")["member1.log"]},
         "different clusters.*won both": zookeeper | {"a": shifted(zookeeper["member3.log"], 999)},
