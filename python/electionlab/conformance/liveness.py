@@ -57,7 +57,7 @@ class _Terms:
         self.led: set[int] = set()
         #: The (server, term) in which a server crashed or restarted.
         self.restarted: set[tuple[str, int]] = set()
-        #: The times between two messages that a follower got from its leader.
+        #: The times between two heartbeats that a follower got from its leader.
         self.intervals: list[float] = []
         #: Each candidacy that ends a term, with the last message from that term's leader.
         self.timeouts: list[tuple[float, RaftEvent, RaftEvent]] = []
@@ -77,7 +77,9 @@ class _Terms:
         if m and m.kind in FROM_LEADER:
             self.led.add(m.term)
             if e.kind == "receive" and m.term >= (term or 0):
-                if (waited := self._since_heard(e, m.term)) is not None:
+                waited = self._since_heard(e, m.term)
+                # A log that shows only the messages with new entries says nothing about heartbeats.
+                if waited is not None and e.last == self._heard[server].last:
                     self.intervals.append(waited)
                 self._heard[server] = e
         elif m and m.kind == "VoteReply" and m.ok:

@@ -59,6 +59,12 @@ ACCEPT, NEXT = "1 accept from=0 leader_term=1 term=1", "1 accept from=2 leader_t
         (f"{ACCEPT} {end(6, 1)}; 2 leader term=2 {end(2, 1)}; {NEXT} {end(2, 1)}", "valid"),
         (f"{LED}{NEXT} {end(6, 1)}; {NEXT} {end(3, 2)}", "valid"),
         (f"{LED}{ACCEPT} {end(6, 1)}; 1 start; {ACCEPT} {end(2, 1)}", "valid"),
+        # The votes that a leader says it has counted.
+        ("0 leader term=2 tally=1", "leader_has_quorum"),
+        ("0 leader term=2 votes=0", "leader_has_quorum"),
+        ("0 leader term=2 tally=2 votes=1", "valid"),
+        ("1 grant term=2 to=0; 0 leader term=2 votes=0,1; 1 start; 1 grant term=2 to=2",
+         "one_vote_per_term"),
         # Two entries at one index.
         (f"{LED}1 commit index=2 term=2 {end(2, 2)}; 2 commit index=2 term=2 {end(2, 1)}",
          "state_machine_safety"),

@@ -457,8 +457,8 @@ class Replay:
         if after is None:
             return
         self._configurations.add(after)
-        # A snapshot may skip any number of changes, and so may the bootstrap of a cluster.
-        skips = not self._leaders or (s.request and s.request.message.kind == "InstallSnapshot")
+        # A snapshot may skip any number of changes.
+        skips = s.request and s.request.message.kind == "InstallSnapshot"
         if before is None or skips or spec.may_follow(before, after):
             return
         description = (
@@ -466,8 +466,11 @@ class Replay:
             "so an old and a new quorum need not overlap"
         )
         broken = BrokenRuleError("one_configuration_at_a_time", description, s.shown_line)
+        # The line of a step in between may be missing. Its proposer has shown that step, unless it
+        # is part of the bootstrap, which adds the first voters one by one.
+        bootstraps = not self._leaders and set(before[0]) < set(after[0])
         steps = (x for x in self._configurations if spec.may_follow(before, x))
-        if not (self._lenient and any(spec.may_follow(x, after) for x in steps)):
+        if not (self._lenient and (bootstraps or any(spec.may_follow(x, after) for x in steps))):
             raise broken
         self.excused.append(broken.by(s.name, e.line))
 
