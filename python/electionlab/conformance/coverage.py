@@ -14,6 +14,7 @@ _TEXT_MESSAGES = {
 _TRACE = "a complete trace"
 _LAB = "a complete trace of the lab"
 _LOGS = "last_index with last_term"
+_TERM = "the term on commit lines"
 _SIZE = "the cluster's size"
 #: What a text log must show for each rule to be checked. A rule that is not listed needs a complete
 #: trace. One of the alternatives is enough, and the first one is recommended to the user.
@@ -29,10 +30,10 @@ _NEEDS: dict[str, list[tuple[str, ...]]] = {
     "leader_append_only": [("leader lines", _LOGS)],
     "acknowledged_entries_kept": [("accept lines", _LOGS)],
     "no_committed_entry_lost": [("commit lines", _LOGS)],
-    "leader_completeness": [("commit lines", _LOGS)],
-    "commit_has_quorum": [("commit lines", _LOGS, _SIZE)],
-    "commit_in_own_term": [("commit lines", _LOGS)],
-    "commit_follows_leader": [("commit lines", _LOGS)],
+    "leader_completeness": [("commit lines", _TERM, _LOGS)],
+    "commit_has_quorum": [("commit lines", _TERM, _LOGS, _SIZE)],
+    "commit_in_own_term": [("commit lines", _TERM, _LOGS)],
+    "commit_follows_leader": [("commit lines", _TERM, _LOGS)],
     "commit_never_decreases": [("commit lines",)],
     "commit_within_log": [("commit lines", _LOGS)],
     "state_machine_safety": [("apply lines",), ("commit lines", _LOGS)],
@@ -99,6 +100,8 @@ def _shown(record: Record, missing: str) -> set[str]:
             shown.add(e.role + " lines")
         if e.commit is not None:
             shown.add("commit lines")
+            if e.term is not None or missing == "nothing":
+                shown.add(_TERM)
         if e.vote or e.counted:
             shown.add("votes")
         if e.last is not None and (e.last_term is not None or not text):

@@ -83,6 +83,15 @@ def test_textbook_bugs_are_refused_and_their_neighbours_are_not(
     assert (result.rule or result.verdict) == expected
 
 
+def test_a_leaders_commit_needs_no_term_if_the_record_is_complete(judge: Judge) -> None:
+    won = f"1 candidate term=2 {end(2, 1)}; 2 grant term=2 to=1; 1 leader term=2; "
+    events = "0 candidate term=1; 1 grant term=1 to=0; " + LED + won + "1 commit index=2"
+    assert judge(events, missing="nothing").rule == "commit_in_own_term"
+    result = judge(events)
+    assert result.verdict == "valid"
+    assert "commit_in_own_term" in result.unchecked
+
+
 VOTED = "0 candidate term=5; 1 candidate term=5; 2 grant term=5 to=0; 0 leader term=5; 2 start; "
 
 

@@ -61,6 +61,7 @@ def log_of(terms: Sequence[int]) -> Log:
     return log
 
 
+@pytest.mark.slow
 def test_the_engine_agrees_on_what_a_follower_appends() -> None:
     logs = [terms for size in range(5) for terms in combinations_with_replacement((1, 2), size)]
     for own, leaders in product(logs, logs):

@@ -52,8 +52,10 @@ def check_cuts(facts: Facts, history: History) -> None:
                 continue
             if seen and e.last < seen.last and _must_keep(seen, term, history):
                 raise rules.dropped(e.last + 1, False, seen.event.line).by(e.server, e.line)
-            copied = seen and seen.term == term and (seen.copied or e.last > seen.last)
-            seen = _Seen(e, term, e.last, bool(copied))
+            copied: bool = (
+                seen is not None and seen.term == term and (seen.copied or e.last > seen.last)
+            )
+            seen = _Seen(e, term, e.last, copied)
 
 
 def _must_keep(seen: _Seen, term: int, history: History) -> bool:

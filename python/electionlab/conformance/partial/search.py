@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import bisect
 import contextlib
-from collections.abc import Sequence
+import dataclasses
+from collections.abc import Iterator, Sequence
 
 from electionlab.conformance.partial import blame, followers
 from electionlab.conformance.partial.facts import Facts, Setting
@@ -38,12 +39,25 @@ def explain(
             events for which the search failed.
         OutOfStepsError: The budget ran out first.
     """
+    if record.format == "text" and missing == "nothing":
+        events = list(_with_leaders_terms(events))
     search = _Search(Setting.of(record, events, missing), events, budget)
     if not search.fails(0, len(events)):
         return search.elections
     with contextlib.suppress(OutOfStepsError):
         search.narrow()
     raise search.violation()
+
+
+def _with_leaders_terms(events: Sequence[RaftEvent]) -> Iterator[RaftEvent]:
+    """Adds the term to a leader's commits. In a complete record, it leads until a line says no."""
+    leads: dict[str, int | None] = {}
+    for e in events:
+        term = e.term or (e.message.term if e.message else 0)
+        if e.role or term > (leads.get(e.server) or 0):
+            leads[e.server] = e.term if e.role == "leader" else None
+        lacks = e.commit is not None and e.term is None
+        yield dataclasses.replace(e, term=leads.get(e.server)) if lacks else e
 
 
 class _Search:
