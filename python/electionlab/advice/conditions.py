@@ -6,6 +6,7 @@ import dataclasses
 import itertools
 import math
 from collections.abc import Mapping, Sequence
+from statistics import NormalDist
 from typing import Any
 
 import numpy as np
@@ -23,23 +24,62 @@ MAX_MEMBERS = 9
 #: one round trip.
 RETRANSMISSION_MS = 200.0
 _WITHIN_REGION_MS = 1.0
+#: The ratios of p99 to the median that we assume if only one percentile is known. The first gives
+#: the estimate, and the others give its range.
+SPREADS = (8, 2, 30)
 
 #: Maps each ordered pair of member numbers to the round-trip time between the two members.
 RoundTrips = dict[tuple[int, int], "Time"]
 
 
-class Time:
-    """The distribution of a duration, given as a number, a range, percentiles or a `Delay`."""
+class NoTailError(ValueError):
+    """The given percentiles end below p99. The highest of them is ``ms``."""
 
-    def __init__(self, name: str, given: Any) -> None:
+    def __init__(self, name: str, level: float, ms: float) -> None:
+        super().__init__(
+            f"{name}=p{level:g} of {duration(ms)}: the highest percentile must be p99 or above. "
+            "Leaders are lost to the rarest delays, and lower percentiles say nothing about those."
+        )
+        self.name, self.ms = name, ms
+
+
+def _from_percentiles(name: str, given: Mapping[Any, Any], spread: float) -> Delay:
+    """Returns the distribution. A lone percentile gets a median of p99 divided by ``spread``."""
+    try:
+        times = {float(level): float(ms) for level, ms in given.items()}
+    except (TypeError, ValueError, OverflowError):
+        times = {}
+    if len(times) == 1:
+        [(level, ms)] = times.items()
+        if 0 < level < 99 and 0 < ms < math.inf:
+            raise NoTailError(name, level, ms)
+        if 99 <= level < 100:
+            score = NormalDist().inv_cdf
+            times[50] = ms / spread ** (score(level / 100) / score(0.99))
+    try:
+        return percentiles(times)
+    except ValueError:
+        raise ValueError(
+            f"{name}={given!r}: must be percentiles below p100 whose times are above 0 and do not "
+            "decrease"
+        ) from None
+
+
+class Time:
+    """The distribution of a duration, given as a number, a range, percentiles or a `Delay`.
+
+    If only one percentile is given, ``guessed`` is true, and p99 is ``spread`` times the median.
+    """
+
+    def __init__(self, name: str, given: Any, spread: float = SPREADS[0]) -> None:
+        self.guessed = isinstance(given, Mapping) and len(given) == 1
         if isinstance(given, Mapping):
-            try:
-                given = percentiles(given)
-            except ValueError as error:
-                raise ValueError(f"{name}={str(error).partition('=')[2]}") from None
+            given = _from_percentiles(name, given, spread)
         self.delay = Delay(_core.check_distribution(plain(given), name))
         self._survival, _ = survival(self.delay)
         self.measured: list[list[float]] = self.delay.spec.get("times_ms", [])
+        if self.measured and self.measured[-1][0] < 99:
+            raise NoTailError(name, *self.measured[-1])
         self.median, self.p99 = self.exceeded_by(0.5), self.exceeded_by(0.01)
 
     def above(self, ms: Any, *, heavy: bool = False) -> Array:
@@ -71,7 +111,7 @@ class Time:
     def __str__(self) -> str:
         if self.median == self.p99:
             return duration(self.median)
-        return f"{duration(self.median)} (p99 {duration(self.p99)})"
+        return f"{'an assumed ' * self.guessed}{duration(self.median)} (p99 {duration(self.p99)})"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -101,6 +141,17 @@ class Conditions:
     fsync: Time
     writes_per_second: float
     stalls: tuple[Stalls, ...]
+
+    @property
+    def slowest_ms(self) -> float:
+        """The median round trip of the slowest link."""
+        return max(trip.median for trip in self.round_trips.values())
+
+    @property
+    def guessed(self) -> bool:
+        """Whether only one percentile is known of some time."""
+        times = (self.fsync, *self.round_trips.values(), *(each.length for each in self.stalls))
+        return any(time.guessed for time in times)
 
     @property
     def leaders(self) -> list[int]:
@@ -136,16 +187,22 @@ def _one_way(trip: Time, calm: bool, heavy: bool) -> Any:
     return percentiles({10: trip.exceeded_by(0.9) / 2 or half, 50: half, **spikes})
 
 
-def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, RoundTrips, str]:
+def place_members(
+    given: Any, members: int | None, regions: Any, spread: float = SPREADS[0]
+) -> tuple[int, RoundTrips, str]:
     """Assigns the members to regions, and works out the round-trip time between each pair.
 
     Returns the number of members, the round-trip times, and a sentence that describes both.
     """
-    between = _between_regions(given)
+    between = _between_regions(given, spread)
     names = list(dict.fromkeys(name for pair in between for name in pair))
     if regions is None:
         count = max(3, len(names)) if members is None else members
-        count = whole_number("members", count, max(2, len(names)), MAX_MEMBERS)
+        count = whole_number("members", count, len(names), MAX_MEMBERS)
+        if count == 1:
+            # The other end of a lone member's link is the server that holds its lease.
+            only = between[names[0], names[0]]
+            return 1, {(1, 2): only, (2, 1): only}, f"A round trip takes {only}."
         regions = sorted((names[k % len(names)] for k in range(count)), key=names.index)
     elif (
         names == [""]
@@ -174,19 +231,19 @@ def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, R
     return count, trips, f"Members: {places}. Round trips: {', '.join(times)}."
 
 
-def _between_regions(given: Any) -> dict[tuple[str, str], Time]:
+def _between_regions(given: Any, spread: float) -> dict[tuple[str, str], Time]:
     if isinstance(given, np.ndarray):
         given = given.tolist()
     if isinstance(given, list):
         given = _name_regions(given)
     if not isinstance(given, Mapping) or not any(isinstance(key, (str, tuple)) for key in given):
-        return {("", ""): Time("round_trip_ms", given)}
+        return {("", ""): Time("round_trip_ms", given, spread)}
     between = {}
     for key, time in given.items():
         pair = key if isinstance(key, tuple) else str(key).split("/")
         if len(pair) != 2 or not all(pair):
             raise ValueError(f"round_trip_ms={key!r}: must name two regions, such as 'east/west'")
-        between[str(pair[0]), str(pair[1])] = Time("round_trip_ms", time)
+        between[str(pair[0]), str(pair[1])] = Time("round_trip_ms", time, spread)
     return between
 
 

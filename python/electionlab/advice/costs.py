@@ -63,7 +63,7 @@ class Costs:
         self.family, self.model, self.conditions = family, model, conditions
         self.trials, self.seed = trials, seed
         self._network, self._calm = conditions.network(), conditions.network(calm=True)
-        self._slowest_ms = max(trip.median for trip in conditions.round_trips.values())
+        self._slowest_ms = conditions.slowest_ms
 
     def _run(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
         """Runs a simulation experiment ``trials`` times, and returns each measured quantity.
@@ -108,7 +108,11 @@ class Costs:
             horizon_ms=20 * model.longest_ms + 10_000,
         )
         machine = Machine(write_delay_ms=self.conditions.fsync.delay)
-        runs = self._run(crash, self.trials, faults=load, machine=machine)
+        protocol = model.protocol
+        if self.conditions.members == 1:
+            # A restarted replica has a new identity, so it waits for the lease as a standby does.
+            protocol = make_protocol("kubernetes_lease", 2, protocol.options)
+        runs = self._run(crash, self.trials, protocol=protocol, faults=load, machine=machine)
         return np.asarray(runs["elected_ms"][runs["measured"] > 0])
 
     # --- without faults ---------------------------------------------------------------------------

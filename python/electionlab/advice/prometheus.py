@@ -7,11 +7,11 @@ import itertools
 import math
 import os
 import re
-from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from electionlab._util.untrusted import read_text, shown
 from electionlab.advice.conditions import MAX_MEMBERS
+from electionlab.advice.observed import Observed
 from electionlab.delays import histogram, percentiles
 
 MAX_BYTES = 20_000_000
@@ -60,21 +60,44 @@ class _Page:
             if name.endswith(suffix)
         ]
 
+    def means(self, name: str, label: str) -> dict[str, float]:
+        """Returns the mean of the histogram ``name`` for each value of ``label``.
+
+        Without the histogram's sum and count, each sample counts as the middle of its bucket.
+        """
+        sums = dict(self.series(f"{name}_sum", label))
+        counts = dict(self.series(f"{name}_count", label))
+        if not sums or not counts:
+            sums, counts, starts = collections.defaultdict(float), {}, dict[str, float]()
+            limits = [_number(limit) for limit, _ in self.series(f"{name}_bucket", "le")]
+            buckets = zip(limits, self.series(f"{name}_bucket", label), strict=True)
+            for limit, (key, count) in sorted(each for each in buckets if each[0] > 0):
+                start, before = starts.get(key, 0), counts.get(key, 0)
+                starts[key], counts[key] = limit if limit < math.inf else 2 * start, count
+                sums[key] += (count - before) * (start + starts[key]) / 2
+        return {key: sums[key] / n for key, n in counts.items() if n >= 1 and key in sums}
+
+
+class Metrics(NamedTuple):
+    """The completed arguments of `advise`, and what else the pages say."""
+
+    given: dict[str, Any]
+    assumptions: str = ""
+    warnings: tuple[str, ...] = ()
+    observed: Observed | None = None
+
 
 def read_metrics(
     family: str, sources: Any, given: dict[str, Any], members: int | None = None
-) -> tuple[dict[str, Any], str, tuple[str, ...]]:
+) -> Metrics:
     """Fills in the missing (None) arguments of `advise` from Prometheus metrics pages.
-
-    Returns:
-        The completed arguments, a text that states the assumptions made, and any warnings.
 
     Raises:
         ValueError: A needed series is missing or damaged, or the pages do not belong together.
         OSError: A file cannot be read.
     """
     if sources is None:
-        return given, "", ()
+        return Metrics(given)
     try:
         if family not in ("etcd", "hashicorp"):
             raise ValueError("only the pages of etcd, Consul, Nomad and Vault can be read")
@@ -84,8 +107,9 @@ def read_metrics(
         pages = [_Page(source, number) for number, source in enumerate(sources, 1)]
         found = dict(given)
         if family == "hashicorp":
-            return found, _read_hashicorp(pages, found), ()
-        return found, _read_etcd(pages, found, members), tuple(_warnings(pages, given))
+            return Metrics(found, _read_hashicorp(pages, found))
+        note = _read_etcd(pages, found, members)
+        return Metrics(found, note, _warnings(pages, given), _observed(pages))
     except ValueError as error:
         raise ValueError(f"metrics: {shown(error)}") from None
 
@@ -156,8 +180,14 @@ def _fsync_buckets(pages: list[_Page]) -> dict[float, float]:
     return buckets
 
 
+def _fsyncs(page: _Page) -> float:
+    # People often save only the buckets, so prefer the last of them to the histogram's count.
+    buckets = dict(page.series(f"{_FSYNC}_bucket", "le"))
+    return buckets.get("+Inf") or page.value(f"{_FSYNC}_count")
+
+
 def _fsyncs_per_second(page: _Page) -> float:
-    return page.value(f"{_FSYNC}_count") / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
+    return _fsyncs(page) / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
 
 
 def _uptime_s(page: _Page) -> float:
@@ -170,23 +200,25 @@ def _uptime_s(page: _Page) -> float:
     return start and page.value("go_memstats_last_gc_time_seconds") - start
 
 
-def _warnings(pages: list[_Page], given: dict[str, Any]) -> Iterator[str]:
-    page = max(pages, key=lambda page: page.value(_CHANGES))
+def _observed(pages: list[_Page]) -> Observed | None:
+    """Returns the leader changes that the member with the longest uptime has seen."""
+    counting = [page for page in pages if page.value(_CHANGES) >= 1]
+    if not counting:
+        return None
+    page = max(counting, key=lambda page: (round(_uptime_s(page) / 3600), page.value(_CHANGES)))
+    hours = _uptime_s(page) / 3600
     # Subtract one, because etcd also counts the first election as a leader change.
-    if (changes := page.value(_CHANGES) - 1) > 0:
-        hours = _uptime_s(page) / 3600
-        span = f"in {hours:,.1f} hours" if hours > 0.1 else "since it started"
-        yield (
-            f"A member has seen {changes:,.0f} leader change{'s' * (changes != 1)} {span}. If "
-            "restarts and the table do not explain that, the table is missing a cause. Run "
-            "electionlab audit on the logs to find it."
-        )
-    fsyncs = sum(page.value(f"{_FSYNC}_count") for page in pages)
-    if given["fsync_ms"] is None and fsyncs < 10_000:
-        yield (
-            f"The pages hold only {fsyncs:,.0f} fsyncs, which say little about rare stalls. Save "
-            "them again after some days under normal load."
-        )
+    return Observed(page.value(_CHANGES) - 1, hours if hours > 0.1 else None)
+
+
+def _warnings(pages: list[_Page], given: dict[str, Any]) -> tuple[str, ...]:
+    fsyncs = sum(map(_fsyncs, pages))
+    if given["fsync_ms"] is not None or fsyncs >= 10_000:
+        return ()
+    return (
+        f"The pages hold only {fsyncs:,.0f} fsyncs, which say little about rare stalls. Save "
+        "them again after some days under normal load.",
+    )
 
 
 def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], float]]:
@@ -194,13 +226,12 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
     known: dict[frozenset[str], float] = {}
     views = []
     for page in pages:
-        sums = dict(page.series(f"{_ROUND_TRIP}_sum", "To"))
-        counts = {to: n for to, n in page.series(f"{_ROUND_TRIP}_count", "To") if n >= 1}
+        means = page.means(_ROUND_TRIP, "To")
         own = [name for name, _ in page.series("etcd_server_id", "server_id")]
         if len(own) > 1 or (not own and len(pages) > 1):
             raise ValueError(f"{page.name} must have one etcd_server_id; pass one page per member")
         member = own[0] if own else "self"
-        peers = (sums.keys() & counts.keys()) - {member}
+        peers = means.keys() - {member}
         if not peers:
             raise ValueError(
                 f"{page.name} has no samples of {_ROUND_TRIP}; pass the page of a member that has "
@@ -209,7 +240,7 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
         views.append((page.name, member, peers))
         for peer in peers:
             pair = frozenset((member, peer))
-            known[pair] = max(known.get(pair, 0), 1000 * sums[peer] / counts[peer])
+            known[pair] = max(known.get(pair, 0), 1000 * means[peer])
     for (a, member, _), (b, other, peers) in itertools.permutations(views, 2):
         if member not in peers:
             source = "the same member" if member == other else "different clusters"

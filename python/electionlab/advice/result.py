@@ -12,7 +12,9 @@ from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.untrusted import shown
 from electionlab.advice.formatting import NEGLIGIBLE, duration, rate
+from electionlab.advice.observed import FACTOR, Observed
 from electionlab.advice.systems import SYSTEMS
+from electionlab.advice.vendors import VendorRule
 from electionlab.sweeps.estimates import Estimate
 
 if TYPE_CHECKING:
@@ -25,10 +27,21 @@ _CAUSES = {
     "pause": "process pauses",
     "api": "outages of {service}",
 }
+_COMPARISONS = {
+    "agrees": f"They agree within a factor of {FACTOR} and the noise of the count.",
+    "more": "Unless restarts explain the difference, the table is missing a cause. Run electionlab "
+    "audit on the logs to find it.",
+    "fewer": "The table is too pessimistic, or the cluster runs a longer timeout.",
+    "unknown": "That is too little to confirm or refute the table.",
+}
 
 
 def _seconds(ms: float) -> str:
     return f"{ms / 1000:.{2 if ms < 9995 else 1}f}" if math.isfinite(ms) else "never"
+
+
+def _fill(text: str, indent: str = "") -> str:
+    return textwrap.fill(text, 96, subsequent_indent=indent)
 
 
 def _cell(estimate: Estimate, show: Callable[[float], str]) -> str:
@@ -51,7 +64,9 @@ class Row:
         failover_median_ms: The median time from a crash of the leader to the next leader.
         failover_p99_ms: The 99th percentile of that time.
         needless_per_month: How often in 30 days a leader loses its role without having crashed.
+            If a time has only one percentile, the interval also covers the plausible tails.
         needless_by_cause: `needless_per_month`, split into "network", "disk", "pause" and "api".
+        main_cause: The one of these whose interval has the highest upper end.
         needless_with_heavy_tails: `needless_per_month` if delays beyond the measured percentiles
             follow a power law.
         messages_per_minute: The messages of an idle cluster, including replies.
@@ -65,6 +80,7 @@ class Row:
     failover_p99_ms: Estimate
     needless_per_month: Estimate
     needless_by_cause: dict[str, float]
+    main_cause: str
     needless_with_heavy_tails: float
     messages_per_minute: Estimate
     writes_per_minute: Estimate | None
@@ -95,7 +111,11 @@ class Advice:
         rows: The settings that were tried, with their costs.
         tolerated_per_month: The number of needless leader changes a month that is acceptable.
         assumptions: What the numbers rest on, as sentences.
-        warnings: Reasons, found in the metrics, to distrust the numbers.
+        warnings: Reasons to distrust the numbers, and what the recommended setting would break.
+        disk_problem: Why the disk needs attention before any timeout does, or "".
+        vendor_rules: What the product's own documentation asks for.
+        current: The setting that the cluster runs now, or None if it is unknown.
+        observed: The leader changes that the cluster really had, or None if they are unknown.
     """
 
     system: str
@@ -104,6 +124,37 @@ class Advice:
     tolerated_per_month: float
     assumptions: tuple[str, ...]
     warnings: tuple[str, ...] = ()
+    disk_problem: str = ""
+    vendor_rules: tuple[VendorRule, ...] = ()
+    current: dict[str, int] | None = None
+    observed: Observed | None = None
+
+    @property
+    def running(self) -> Row | None:
+        """The row of the current setting or else of the default, or None if it was not tried."""
+        setting = self.current or SYSTEMS[self.system].default
+        return next((row for row in self.rows if row.setting == setting), None)
+
+    @property
+    def unexplained(self) -> bool:
+        """Whether the cluster had far more leader changes than the table predicts."""
+        row, observed = self.running, self.observed
+        return bool(row and observed and observed.compare(row.needless_per_month) == "more")
+
+    @property
+    def comparison(self) -> str:
+        """A text that puts the observed leader changes beside the predicted ones, or ""."""
+        if self.observed is None:
+            return ""
+        observed, row = f"Observed leader changes: {self.observed}.", self.running
+        if row is None:
+            return f"{observed} Give your current setting to compare that with the table."
+        guess = "" if self.current else ", if you run this default"
+        return (
+            f"{observed} Predicted: {_cell(row.needless_per_month, rate)} a month at "
+            f"{self.label(row)}{guess}. "
+            + _COMPARISONS[self.observed.compare(row.needless_per_month)]
+        )
 
     @property
     def _stable(self) -> list[Row]:
@@ -125,8 +176,7 @@ class Advice:
         return _fastest(self._stable)
 
     def _main_cause(self, row: Row) -> str:
-        cause = max(row.needless_by_cause, key=row.needless_by_cause.__getitem__)
-        return _CAUSES[cause].format(service=SYSTEMS[self.system].service)
+        return _CAUSES[row.main_cause].format(service=SYSTEMS[self.system].service)
 
     def label(self, row: Row) -> str:
         """Returns the values of a row's settings as a short label, such as "100/1000"."""
@@ -141,7 +191,7 @@ class Advice:
             working = [row for row in self.rows if math.isfinite(row.failover_p99_ms.value)]
             if not working:
                 return "None of these settings reliably elects a leader. Try longer timeouts."
-            best = min(working, key=lambda row: row.needless_per_month.high)
+            best = min(reversed(working), key=lambda row: row.needless_per_month.high)
             if best.objection:
                 return f"No setting is recommended. {self.label(best)} {best.objection}."
             return (
@@ -154,6 +204,8 @@ class Advice:
             f"It replaces a crashed leader in {duration(median)} "
             f"(p99 {duration(best.failover_p99_ms.value)}) and stays {goal}."
         ]
+        if self.unexplained:
+            parts.append("That leaves out whatever causes the changes that you observe.")
         if faster := [row for row in self.rows if 1.1 * row.failover_median_ms.value < median]:
             rival = min(reversed(faster), key=lambda row: row.needless_per_month.high)
             if (most := rival.needless_per_month.high) > limit:
@@ -178,7 +230,11 @@ class Advice:
     def to_dict(self) -> dict[str, Any]:
         """Returns the advice as the dict that ``--json`` prints."""
         best = self.recommended and dataclasses.asdict(self.recommended)
-        return {**dataclasses.asdict(self), "recommended": best, "reason": self.reason}
+        observed = self.observed and {**vars(self.observed), "per_month": self.observed.per_month}
+        return {
+            **dataclasses.asdict(self), "observed": observed, "comparison": self.comparison,
+            "recommended": best, "reason": self.reason,
+        }  # fmt: skip
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.
@@ -215,8 +271,9 @@ class Advice:
         ]
         for row in self.rows:
             mark = "-> " if row is self.recommended else "   "
+            now = " (now)" if row.setting == self.current else ""
             cells.append([
-                mark + self.label(row) + ("*" if row.setting == default else ""),
+                mark + self.label(row) + ("*" if row.setting == default else "") + now,
                 _cell(row.failover_median_ms, _seconds),
                 _cell(row.failover_p99_ms, _seconds),
                 _cell(row.needless_per_month, rate),
@@ -230,12 +287,14 @@ class Advice:
         return "\n".join([*lines, "", key, intervals])
 
     def __repr__(self) -> str:
-        lines = [f"{SYSTEMS[self.system].title} with {self.members} members", "", self.table, ""]
+        members = f"{self.members} member{'s' * (self.members != 1)}"
+        parts = [f"{SYSTEMS[self.system].title} with {members}"]
+        parts += [_fill(self.disk_problem), self.table, _fill(self.comparison)]
         if self.recommended:
-            lines += ["Recommended:", textwrap.indent(self.recommended.config, "  "), ""]
-        for paragraph in (self.reason, *(f"Warning: {text}" for text in self.warnings)):
-            lines += [textwrap.fill(paragraph, 96), ""]
-        lines.append("Assumptions:")
-        for sentence in self.assumptions:
-            lines.append(textwrap.fill(f"- {shown(sentence)}", 96, subsequent_indent="  "))
-        return "\n".join(lines)
+            until = " while the disk is this slow" if self.disk_problem else ""
+            parts.append(f"Recommended{until}:\n{textwrap.indent(self.recommended.config, '  ')}")
+        parts += map(_fill, (self.reason, *(f"Warning: {text}" for text in self.warnings)))
+        lists = {"The vendor's rules:": self.vendor_rules, "Assumptions:": self.assumptions}
+        for title, items in lists.items():
+            parts.append("\n".join([title, *(_fill(f"- {shown(str(i))}", "  ") for i in items)]))
+        return "\n\n".join(filter(None, parts))

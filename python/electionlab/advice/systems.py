@@ -98,13 +98,13 @@ class System:
     caveats: tuple[str, ...]
     service: str = ""
 
-    def complete(self, setting: Any) -> dict[str, int]:
+    def complete(self, setting: Any, parameter: str) -> dict[str, int]:
         """Validates the given settings, and adds the default for each setting that is missing."""
         if not isinstance(setting, Mapping):
-            raise ValueError(f"settings={setting!r}: must be a list such as [{self.default}]")
+            raise ValueError(f"{parameter}={setting!r}: a setting must look like {self.default}")
         for name in setting:
             if name not in self.default:
-                raise no_such("settings", name, self.default)
+                raise no_such(parameter, name, self.default)
         given = {**self.default, **setting}
         return {name: whole_number(name, value, 1, 600_000) for name, value in given.items()}
 
@@ -264,7 +264,7 @@ SYSTEMS = {
     ),
     "etcd-client": _client(
         "etcd", _etcd_client, [2, 3, 5, 10, 15, 20, 30, 60],
-        "etcd grants the TTL, which needs at least 1.5 of its election timeouts.",
+        "etcd grants the TTL that you ask for.",
     ),
     "zookeeper-client": _client(
         "ZooKeeper", _zookeeper_client, [4, 6, 10, 15, 20, 30, 40],

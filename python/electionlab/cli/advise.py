@@ -14,7 +14,7 @@ from electionlab.advice import run as advice
 from electionlab.advice.prometheus import MAX_BYTES
 from electionlab.advice.result import Advice
 from electionlab.advice.systems import SYSTEMS
-from electionlab.cli.arguments import distribution, duration_ms, probability
+from electionlab.cli.arguments import duration_ms, measurement, probability
 from electionlab.cli.options import AsJson, CsvFile, PlotFile, options_from
 from electionlab.cli.output import (
     check_output_files,
@@ -30,7 +30,7 @@ _OPTIONS = {
     "pause": "pause_ms", "pauses_per_hour": "pauses_per_hour", "api_outage": "api_outage_ms",
     "api_outages_per_hour": "api_outages_per_hour", "api_failure": "api_outage",
     "api_slow": "api_slow_ms", "tolerate": "tolerated_per_month", "trials": "trials",
-    "seed": "seed",
+    "seed": "seed", "observed": "observed_per_month",
 }  # fmt: skip
 Measurements = Annotated[dict[str, Any], options_from(advice.advise, **_OPTIONS)]
 RoundTrips = Annotated[
@@ -63,6 +63,9 @@ def advise(
     ] = "",
     loss: Annotated[str, typer.Option(metavar="SHARE", help="Packet loss: 1% or 0.01.")] = "0",
     setting: Settings = None,
+    current: Annotated[
+        str, typer.Option(metavar="VALUES", help="The setting that you run now, such as 100/1000.")
+    ] = "",
     as_json: AsJson = False,
     csv: CsvFile = None,
     plot: PlotFile = None,
@@ -70,11 +73,13 @@ def advise(
     """Recommend election timeouts for a real cluster.
 
     Shows what each setting costs: the time without a leader after a crash, needless leader changes,
-    and traffic. Write a time as 8ms, as a range 5ms:10ms, or as percentiles p50=8ms,p99=60ms.
+    and traffic. Write a time as 8ms, as a range 5ms:10ms, or as percentiles that reach p99, such as
+    p50=8ms,p99=60ms or just p99=60ms.
 
     \b
     Examples:
       electionlab advise etcd --members 5 --round-trip 12/70/140 --loss 1% --fsync p50=8,p99=60
+      electionlab advise etcd --fsync p99=25ms --current 250/2500 --observed 4
       electionlab advise consul --pause p50=50ms,p99=600ms --pauses-per-hour 2
       electionlab advise kubernetes --api-outage 5s:30s --api-outages-per-hour 0.01
       electionlab advise etcd-client --pause p50=200ms,p99=3s --pauses-per-hour 1
@@ -88,7 +93,8 @@ def advise(
         round_trip_ms=_round_trips(round_trip) if round_trip else None,
         regions=regions.split(",") if regions else None,
         loss_probability=probability("--loss", loss),
-        settings=[_setting(system, text) for text in setting] if setting else None,
+        settings=[_setting("--setting", system, text) for text in setting] if setting else None,
+        current=_setting("--current", system, current) if current else None,
         **measurements,
     )
     if as_json:
@@ -122,19 +128,19 @@ def _page(path: Path) -> Path | str:
 def _round_trips(texts: list[str]) -> Any:
     name, named = "--round-trip", [text.partition("=") for text in texts]
     if all("/" in pair and time for pair, _, time in named):
-        return {pair: distribution(name, time) for pair, _, time in named}
+        return {pair: measurement(name, time) for pair, _, time in named}
     if len(texts) > 1:
         raise ValueError(f"{name} {texts!r}: each must name two regions, such as east/west=70ms")
     if ";" in texts[0]:
         return [[duration_ms(name, time) for time in row.split(",")] for row in texts[0].split(";")]
-    times = [distribution(name, time) for time in re.split(r"/|,(?=\d)", texts[0])]
+    times = [measurement(name, time) for time in re.split(r"/|,(?=\d)", texts[0])]
     return times if len(times) > 1 else times[0]
 
 
-def _setting(system: str, text: str) -> dict[str, Any]:
+def _setting(name: str, system: str, text: str) -> dict[str, Any]:
     default = SYSTEMS[system].default
     if text.count("/") != len(default) - 1:
         example = "/".join(SYSTEMS[system].values(default))
-        raise ValueError(f"--setting {text!r}: must be {'/'.join(default)}, such as {example}")
-    values = [round(duration_ms("--setting", value), 6) for value in text.split("/")]
+        raise ValueError(f"{name} {text!r}: must be {'/'.join(default)}, such as {example}")
+    values = [round(duration_ms(name, value), 6) for value in text.split("/")]
     return dict(zip(default, (int(v) if v.is_integer() else v for v in values), strict=True))

@@ -5,6 +5,7 @@ Each function raises a ValueError that names the argument and what it must be.
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import json
 import re
@@ -44,16 +45,26 @@ def delay_like(name: str, text: str) -> float | tuple[float, float]:
     return duration_ms(name, low), duration_ms(name, high)
 
 
-def distribution(name: str, text: str) -> DelayLike:
-    """Parses a duration, a range of durations, or percentiles such as p50=8ms,p99=60ms."""
+def measurement(name: str, text: str) -> float | tuple[float, float] | dict[float, float]:
+    """Parses a duration, a range of durations, or one or more percentiles such as p99=60ms."""
     if not text.startswith("p"):
         try:
             return delay_like(name, text)
         except ValueError as error:
             raise ValueError(f"{error}, a range (5:10) or percentiles (p50=8,p99=60)") from None
     parts = [part.strip().removeprefix("p").partition("=") for part in text.split(",")]
+    with contextlib.suppress(ValueError):
+        times = {float(level): duration_ms(name, time) for level, _, time in parts}
+        if len(times) == len(parts):
+            return times
+    raise ValueError(f"{name} {text!r}: must be different percentiles, such as p50=8ms,p99=60ms")
+
+
+def distribution(name: str, text: str) -> DelayLike:
+    """Parses a duration, a range of durations, or percentiles such as p50=8ms,p99=60ms."""
+    given = measurement(name, text)
     try:
-        return percentiles([(float(level), duration_ms(name, time)) for level, _, time in parts])
+        return percentiles(given) if isinstance(given, dict) else given
     except ValueError:
         raise ValueError(
             f"{name} {text!r}: must be two or more percentiles below p100 whose times are above 0 "

@@ -29,6 +29,7 @@ from electionlab.cli.arguments import (
     delay_like,
     distribution,
     duration_ms,
+    measurement,
     node_number,
 )
 from electionlab.cli.output import reports_errors
@@ -84,7 +85,7 @@ class _Parser:
 
 
 _TIME, _SPAN = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
-_DELAY = _Parser("TIME[:TIME]", distribution)
+_DELAY, _MEASURED = _Parser("TIME[:TIME]", distribution), _Parser("TIME[:TIME]", measurement)
 _BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
 _NODE = _Parser("NODE", node_number)
 
@@ -95,7 +96,7 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
     Returns None if typer's own conversion is enough.
     """
     if "Delay" in str(annotation):
-        return _DELAY
+        return _MEASURED if "Mapping[typing.Any, float]" in str(annotation) else _DELAY
     if "NamesNode" in str(annotation):
         return _NODE
     if name.endswith("_ms"):

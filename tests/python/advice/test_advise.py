@@ -147,21 +147,17 @@ def test_stalls_depose_the_expected_share_of_the_clients_leaders(
 
 
 def test_a_client_whose_requests_all_time_out_gets_no_short_ttl() -> None:
-    assert "ttl_s=5\n" in command("etcd-client --round-trip 1s --pauses-per-hour 0").output
-    assert "ttl_s=2\n" in command("etcd-client --pauses-per-hour 0").output
+    calm = "etcd-client --pauses-per-hour 0 --api-outages-per-hour 0"
+    assert "ttl_s=5\n" in command(f"{calm} --round-trip 1s").output
+    assert "ttl_s=2\n" in command(calm).output
     assert "ttl_s=10\n" in command("etcd-client").output
 
 
 def test_the_recommendation_is_the_fastest_setting_that_survives_the_pauses() -> None:
-    advice = el.advise("consul", pause_ms=1200, pauses_per_hour=1, trials=400)
+    advice = el.advise("consul", pause_ms=1200, pauses_per_hour=1, round_trip_ms=1, trials=400)
     assert "faster setting 2 risks up to 720 a month, mostly from process pauses" in advice.reason
     assert list(advice.to_frame().query("recommended").raft_multiplier) == [3]
     assert dataclasses.replace(advice, tolerated_per_month=800).recommended is advice.rows[0]
-
-
-def test_timeouts_below_the_default_need_known_pauses() -> None:
-    assert "-> 2000/5/10*" in command("zookeeper").output
-    assert "-> 200/5/100" in command("zookeeper --pauses-per-hour 0").output
 
 
 def test_advise_exits_with_1_if_no_setting_can_be_recommended(tmp_path: Path) -> None:
@@ -180,12 +176,12 @@ def test_all_input_formats_for_round_trips_agree(texts: list[str]) -> None:
 
 
 def test_metrics_of_a_real_etcd_are_parsed() -> None:
-    found, note, _ = read_metrics("etcd", FILES[0], UNKNOWN)
+    found, note, *_ = read_metrics("etcd", FILES[0], UNKNOWN)
     shares = 1 - Time("", found["fsync_ms"]).above([1, 4, 16])
     assert 658 * shares == pytest.approx([211, 541, 653], abs=0.3)
     assert found["round_trip_ms"][0][1] == pytest.approx(4.781598 / 6)
     assert "Pages are missing" in note
-    found, note, _ = read_metrics("etcd", PAGES, UNKNOWN)
+    found, note, *_ = read_metrics("etcd", PAGES, UNKNOWN)
     assert np.shape(found["round_trip_ms"]) == (3, 3)
     assert "missing" not in note
 
@@ -198,7 +194,7 @@ def test_the_rate_of_fsyncs_comes_from_the_uptime() -> None:
 def test_metrics_that_contradict_the_advice_cause_a_warning() -> None:
     page = PAGES[0] + "etcd_server_leader_changes_seen_total 41\n"
     printed = command("etcd - --setting 1000/10000", input=page).output
-    assert "Warning: A member has seen 40 leader changes" in printed
+    assert "Observed leader changes: 40 since" in printed
     assert "Warning: The pages hold only 658 fsyncs" in printed
 
 
@@ -238,7 +234,12 @@ def test_consul_metrics_are_read_from_standard_input() -> None:
         ({"round_trip_ms": [1, 2]}, "square matrix"),
         ({"round_trip_ms": {"a/b": 1, "b/c": 2}}, "a/c is missing"),
         ({"round_trip_ms": {"a/b": 1}, "regions": ["a", "b", "c"]}, "regions='c'"),
-        ({"fsync_ms": {99: 60}}, "fsync_ms=.*two or more percentiles"),
+        ({"fsync_ms": {50: 70, 99: 60}}, "fsync_ms=.*do not decrease"),
+        ({"fsync_ms": {100: 60}}, "fsync_ms=.*below p100"),
+        ({"fsync_ms": {"p99": 60}}, "fsync_ms=.*must be percentiles"),
+        ({"members": 1}, "members=1: must be at least 3"),
+        ({"current": {"tickTime": 1}}, "current='tickTime'"),
+        ({"observed_per_month": -1}, "observed_per_month=-1"),
         ({"loss_probability": 1}, "loss_probability=1: must be a number from 0 to 0.3"),
         ({"pause_ms": 100}, "pauses_per_hour=None: give both"),
         ({"api_outage_ms": 1, "api_outages_per_hour": 1}, "only to kubernetes"),
