@@ -28,7 +28,7 @@ _CAUSES = {
     "api": "outages of {service}",
 }
 _COMPARISONS = {
-    "agrees": f"They agree within a factor of {FACTOR} and the noise of the count.",
+    "agrees": f"The count is within a factor of {FACTOR} of that range, apart from its noise.",
     "more": "Unless restarts explain the difference, the table is missing a cause. Run electionlab "
     "audit on the logs to find it.",
     "fewer": "The table is too pessimistic, or the cluster runs a longer timeout.",

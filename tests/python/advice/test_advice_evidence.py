@@ -40,6 +40,7 @@ def test_a_slow_disk_comes_before_the_table(system: str) -> None:
     assert not advise(system, fsync_ms={50: 1, 99: 4}).disk_problem
 
 
+@pytest.mark.slow
 def test_the_disk_is_not_blamed_for_pauses() -> None:
     assert advise("etcd", fsync_ms={50: 2, 99: 60}).disk_problem
     assert not advise(
@@ -47,6 +48,7 @@ def test_the_disk_is_not_blamed_for_pauses() -> None:
     ).disk_problem
 
 
+@pytest.mark.slow
 def test_only_a_long_failover_of_etcd_warns_of_the_controllers() -> None:
     assert not advise("etcd").warnings
     [warning] = advise("etcd", (1000, 10_000)).warnings
@@ -106,6 +108,7 @@ def test_a_refused_percentile_can_still_show_that_the_disk_is_slow() -> None:
     assert "FAQ" not in command("etcd --fsync p90=5").output
 
 
+@pytest.mark.slow
 def test_etcds_rule_of_ten_round_trips_decides_if_the_network_is_assumed_steady() -> None:
     advice = advise("etcd", (100, 1000), (500, 5000), round_trip_ms=500)
     assert advice.recommended is advice.rows[1]
@@ -127,6 +130,7 @@ def test_etcds_rule_of_ten_round_trips_decides_if_the_network_is_assumed_steady(
         ("zookeeper-client", {}, [True, None]),
     ],
 )
+@pytest.mark.slow
 def test_the_vendors_rules_are_checked_and_printed(system: str, given: Any, kept: Any) -> None:
     advice = advise(system, **given)
     assert [rule.kept for rule in advice.vendor_rules] == kept
@@ -147,12 +151,14 @@ def test_a_timeout_below_the_default_needs_every_measurement(system: str) -> Non
         assert advice.recommended.setting == product.default, missing
 
 
+@pytest.mark.slow
 def test_a_slow_disk_rules_out_timeouts_below_the_default() -> None:
     known = {"pauses_per_hour": 0, "round_trip_ms": 1, "fsync_ms": {50: 20, 99: 3000}}
     advice = advise("consul", (1,), (5,), **known)
     assert advice.recommended is advice.rows[1]
 
 
+@pytest.mark.slow
 def test_the_observed_rate_comes_from_the_member_with_the_longest_uptime() -> None:
     pages = [PAGES[0] + counters(9, 1), PAGES[1] + counters(6, 72)]
     advice = advise("etcd", metrics=pages, fsync_ms=SLOW_DISK)
@@ -175,6 +181,7 @@ def test_a_count_is_compared_within_its_noise(
     assert Observed(changes, hours).compare(estimate) == verdict
 
 
+@pytest.mark.slow
 def test_unexplained_changes_rule_out_timeouts_below_the_current_one() -> None:
     line = "consul --setting 1 --setting 5 --current 4 --pauses-per-hour 0 --round-trip 1 --json"
     for observed, multiplier in ((0, 1), (90, 4)):
