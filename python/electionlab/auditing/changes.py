@@ -26,7 +26,8 @@ class Evidence:
     """A log line that supports the audit's conclusion, with control characters escaped.
 
     Attributes:
-        at: The line's time, corrected for the offset of the member's clock.
+        at: The line's time, corrected for the offset of the member's clock. If the logs give no
+            date, it is on an arbitrary day in the 1970s, as are all times of the audit.
         member: The member that wrote the line, or "" if that is not known.
         file: The file that contains the line.
         line: The line's number in the file, counted from 1.

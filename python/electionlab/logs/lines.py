@@ -31,6 +31,8 @@ _NOT_A_SOURCE = re.compile(
     r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # journalctl's other timestamp formats
     r"|(?:^|:)\d+[:\t]"  # line numbers added by grep -n or cat -n
 )
+#: A date that is not read, because the order of its parts is not known, as in 03/04/31.
+_OTHER_DATE = re.compile(r"\[?\d{1,4}([-/.])(?:\d\d?|[A-Z][a-z]{2})\1\d{1,4},?")
 _OBJECT = re.compile(r'\{ ?"')
 _PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
@@ -229,6 +231,7 @@ def _source(front: str) -> str:
     if not front:
         return ""
     words = _CLOCK.sub("", _NOT_A_SOURCE.sub("", _STAMP.sub("", front))).split()
+    words = [word for word in words if not _OTHER_DATE.fullmatch(word)]
     return " ".join(words).strip("[|: ")
 
 

@@ -18,6 +18,7 @@ import pytest
 import electionlab as el
 from electionlab._util import log_files
 from electionlab._util.untrusted import UntrustedFileError
+from electionlab.logs.lines import DAY, split
 
 #: A leader's disk stalls, and another member wins. Each row has the second, the author, the
 #: message and its fields.
@@ -236,3 +237,15 @@ def test_lines_that_cannot_be_read_are_counted(tmp_path: Path) -> None:
     assert (file.lines, file.understood) == (8, 4)
     assert file.skipped_lines == {"too long": 1, "no readable time": 1, "damaged JSON": 1}
     assert all(reason in " ".join(audit.notes) for reason in file.skipped_lines)
+
+
+def test_a_date_that_is_not_read_is_not_taken_for_a_host() -> None:
+    line = split("host1 03/04/31 01:02:03.5 PM [INFO] raft: election won", "won", 2000)
+    assert line
+    assert (line.source, line.at % DAY) == ("host1", 13 * 3600 + 123.5)
+
+
+def test_an_assumed_year_gets_a_note(tmp_path: Path) -> None:
+    line = b"Feb  2 02:02:02 host etcd[1]: a1 became leader at term 2"
+    assert any("no year" in note for note in audited(tmp_path, {"a": line}).notes)
+    assert not any("no year" in note for note in audited(tmp_path / "b", LOGS).notes)
