@@ -78,9 +78,22 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
     Causes are compared with the injected faults. Leaders are compared with the complete logs,
     because the recorded truth lacks those that lasted only a moment.
     """
-    real = {change.term: change.summary() for change in whole.changes}
-    found = {change.term: change.summary() for change in part.changes}
+    real = {change.term: change.summary() for change in whole.changes if change.term}
+    found = {change.term: change.summary() for change in part.changes if change.term}
     names = {alias: member.name for member in whole.members for alias in (member.name, member.id)}
+    for loss in (change for change in part.changes if not change.term):
+        # An entry without a term stands for the nearest change that ended the same member's term,
+        # unless another entry already tells of that. The loss of an unnamed leader fits any change.
+        leader = names.get(loss.from_ or "")
+        free = [
+            change for change in whole.changes
+            if leader in (None, change.from_)
+            and not (change.term in found and found[change.term]["from"])
+        ]  # fmt: skip
+        if not free:
+            yield "none", "wrong leader", describe([loss.summary()])
+        elif term := min(free, key=lambda change: abs(change.at - loss.at)).term:
+            found[term] = loss.summary() | {"term": term}
     for term in sorted(real | found):
         entry, fault = found.get(term), fault_of(truth, term)
         if entry and term not in real:

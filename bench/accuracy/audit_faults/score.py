@@ -151,7 +151,13 @@ def judge(truth: Record, changes: Sequence[Record]) -> Iterator[Finding]:
     seen = set(later)
     reported: dict[int, Record] = {}
     for entry in changes:
-        if entry["term"] in reported or entry["term"] <= (1 if system == "zookeeper" else 2):
+        if entry["term"] is None:
+            # Complete logs show every election, except one that they end before. Only a short
+            # timeout is still in force then.
+            lasts = truth["faults"][-1]["fault"] == "short_timeout"
+            if not (lasts and entry is changes[-1]):
+                yield Finding(system, "none", "invented", describe([entry]))
+        elif entry["term"] in reported or entry["term"] <= (1 if system == "zookeeper" else 2):
             yield Finding(system, "none", "invented", describe([entry]))
         elif entry["term"] > first:  # nobody was watching while the cluster started
             reported[entry["term"]] = entry

@@ -185,6 +185,8 @@ def _process_ended(case: Incident) -> Verdict | None:
     )
     if (case.exit and not restart) or case.own.first(ALIVE, case.noticed + 0.5, case.left - 1.5):
         return None
+    if case.loss and case.own.first("higher deposed", case.loss.at - 1e-3, case.elected):
+        return None  # It logged its own loss, which at level WARN is not followed by a new role.
     signs = [case.witnessed, bool(closed), restart is not None and restart.at < case.until]
     hung_up = case.form is not ETCD or any("EOF" in event.detail for event in closed)
     if sum(signs) < 2 and not (closed and refusal and hung_up):
@@ -403,6 +405,8 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
     for timeout in record.all("timeout", case.left - 2 * case.timeout, case.left + case.slack)[
         ::-1
     ]:
+        if case.loss and timeout.peer not in ("", case.old):
+            continue  # This follower already had another leader.
         member, log = timeout.member, record.log(timeout.member)
         wait = settings_at(record, case.settings, member, timeout.at).timeout
         limit = 2 * beat

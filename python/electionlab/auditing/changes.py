@@ -114,6 +114,34 @@ class Change:
 
 
 @dataclasses.dataclass(frozen=True)
+class Leaderless:
+    """The members that were looking for a leader when their logs end.
+
+    Attributes:
+        members: Their names.
+        since: When the first of them was left without a leader.
+        until: The time of the last line that shows the search.
+        certain: Whether the whole cluster was without a leader: several rounds of the election had
+            failed, and a majority was campaigning or down. Otherwise the logs may simply end
+            early, or the other members may have a leader.
+    """
+
+    members: tuple[str, ...]
+    since: datetime.datetime
+    until: datetime.datetime
+    certain: bool
+
+    @property
+    def length(self) -> str:
+        """The time from `since` to `until` as text, such as "20.5 s"."""
+        return seconds((self.until - self.since).total_seconds())
+
+    def summary(self) -> dict[str, Any]:
+        """Returns the dict that ``--json`` prints."""
+        return vars(self) | {"since": iso(self.since), "until": iso(self.until)}
+
+
+@dataclasses.dataclass(frozen=True)
 class Member:
     """A member of the cluster.
 

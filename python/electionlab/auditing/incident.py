@@ -57,15 +57,17 @@ class Incident:
         noticed: When the first follower timed out on the old leader. Timeouts long before the
             leader change are ignored.
         witnessed: Whether the old leader's log reaches back to before the failure.
+        loss: If the logs lack the election, the first line that shows the loss, and else None. Then
+            ``new`` is "", and ``elected`` is the end of the time that was searched.
         slack: The possible error, in seconds, when times from different logs are compared.
     """
 
     def __init__(
         self, record: ClusterLog, old: Term, won: LogEvent, span: tuple[float, float],
-        settings: Settings, clock_error: float,
+        settings: Settings, clock_error: float, loss: LogEvent | None = None,
     ) -> None:  # fmt: skip
         self.record, self.form, self.settings, self.won = record, record.form, settings, won
-        self.old, self.term = old.leader, old.number
+        self.old, self.term, self.loss = old.leader, old.number, loss
         self.new = won.member if won.kind == "won" else won.peer
         self.timeout, self.elected = settings.timeout, won.at
         self.since, self.until = span

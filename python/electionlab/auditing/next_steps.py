@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable, Iterator, Sequence
 
-from electionlab.auditing.changes import Change, Member
+from electionlab.auditing.changes import Change, Leaderless, Member
 from electionlab.auditing.warning_signs import WarningSign, listed
 
 #: Where to look after each cause. A test keeps the table in the operators' guide equal to this.
@@ -29,9 +29,20 @@ _ELSEWHERE = ("quorum", "disrupted", "timeout", "unknown")
 
 
 def next_steps(
-    changes: Sequence[Change], signs: Sequence[WarningSign], members: Sequence[Member], guess: bool
+    changes: Sequence[Change],
+    signs: Sequence[WarningSign],
+    members: Sequence[Member],
+    guess: bool,
+    search: Leaderless | None,
 ) -> Iterator[str]:
     """Yields one sentence per thing to do. ``guess`` says that the timeout was only assumed."""
+    if search and search.certain:
+        yield (
+            "Check now whether the cluster has a leader. It can elect one only when a majority of "
+            "its members is running and can reach each other."
+        )
+    elif search or (changes and not changes[-1].to):
+        yield "Add the lines that follow, at level INFO, to see whether a leader was elected."
     if any(change.all_down for change in changes):
         yield (
             "The members were down together, so check what they share: power, hosts, storage, or "

@@ -14,7 +14,7 @@ from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
 
-from electionlab.auditing.changes import NO_DATE, Change, iso
+from electionlab.auditing.changes import NO_DATE, Change, Leaderless, iso
 from electionlab.auditing.to_trace import NO_LOG
 from electionlab.logs.lines import utc
 from electionlab.plot import sizes, style
@@ -29,6 +29,7 @@ def plot_changes(
     trace: ObservedTrace,
     changes: Sequence[Change],
     title: str,
+    outage: Leaderless | None,
     *,
     ax: Axes | None,
     size: sizes.Size | None,
@@ -42,11 +43,16 @@ def plot_changes(
         end = (change.at.timestamp() - began) * 1e3
         start = end - (change.without_leader_ms or 0)
         ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
+        if change.without_leader_ms is None:
+            ax.axvline(end, ymax=0.85, color=_RED, linestyle="--", linewidth=1)
         if len(changes) <= _MAX_LABELS:
             ax.text(
                 (start + end) / 2, -0.65 - 0.35 * (place % rows), change.cause, color=_RED,
                 ha="center", va="center", fontsize=style.FONT_SIZE, fontweight="bold",
             )  # fmt: skip
+    if outage:
+        start = max(0.0, (outage.since.timestamp() - began) * 1e3)
+        ax.axvspan(start, trace.end_ms, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
     ax.set_ylim(top=-0.6 - 0.35 * rows)
     first = utc(began)
     last = first + datetime.timedelta(milliseconds=trace.end_ms)

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
-from electionlab.auditing.changes import NO_DATE, Change, Member, iso, wrapped
+from electionlab.auditing.changes import NO_DATE, Change, Leaderless, Member, iso, wrapped
 from electionlab.auditing.files import LogFile, how_much_was_read
 from electionlab.auditing.html_report import report_of
+from electionlab.auditing.outlook import NOTHING_READ
 from electionlab.auditing.timeline import seconds
 from electionlab.auditing.to_trace import Views
 from electionlab.auditing.warning_signs import WarningSign, by_member
@@ -55,6 +56,9 @@ class Audit:
             with these settings, or None if they are assumed or cannot be simulated.
         files: How much of each file was read and understood.
         notes: What was missing or odd in the logs.
+        leaderless: The members that were looking for a leader when their logs end, or None.
+        doubt: If there are no changes, why the logs do not prove that there were none. It is "" if
+            they do.
         warning_signs: The signs of trouble in each member's log, also if the leader stayed.
         next_steps: What to do next, as sentences.
     """
@@ -68,18 +72,33 @@ class Audit:
     crash_failover_ms: tuple[int, int] | None
     files: tuple[LogFile, ...]
     notes: tuple[str, ...]
+    leaderless: Leaderless | None
+    doubt: str
     warning_signs: tuple[WarningSign, ...]
     next_steps: tuple[str, ...]
     _views: Views = dataclasses.field(compare=False)
 
     @property
     def headline(self) -> str:
-        """A one-line summary with the number of leader changes and their causes."""
-        count = len(self.changes)
-        causes = collections.Counter(change.cause for change in self.changes).most_common()
-        listed = ", ".join(f"{times} {cause}" for cause, times in causes)
-        text = f"{self.system}: {count or 'no'} leader change{'s' * (count != 1)}"
-        return f"{text} ({listed})" if count else f"{text} in these logs"
+        """A one-line summary: an outage at the end of the logs, the changes and their causes."""
+        count, search = len(self.changes), self.leaderless
+        parts = []
+        if search and search.certain:
+            parts.append(f"NO LEADER when the logs end, for {search.length} so far")
+        if count:
+            causes = collections.Counter(change.cause for change in self.changes).most_common()
+            listed = ", ".join(f"{times} {cause}" for cause, times in causes)
+            lost = sum(change.to is None for change in self.changes)
+            kinds = ((count - lost, "leader change"), (lost, "lost leader"))
+            counted = " and ".join(f"{n} {kind}{'s' * (n != 1)}" for n, kind in kinds if n)
+            parts.append(f"{counted} ({listed})")
+            if not self.changes[-1].to and not (search and search.certain):
+                parts.append("the logs end without naming a successor")
+        elif self.doubt == NOTHING_READ:
+            parts.append(f"NOTHING TO JUDGE: {self.doubt}")
+        elif self.doubt and not parts:
+            parts.append(f"cannot tell whether the leader changed: {self.doubt}")
+        return f"{self.system}: {'; '.join(parts) or 'no leader changes in these logs'}"
 
     @property
     def remarks(self) -> list[str]:
@@ -128,6 +147,8 @@ class Audit:
             "members": [dataclasses.asdict(member) for member in self.members],
             "files": [dataclasses.asdict(file) for file in self.files],
             "changes": [change.summary() for change in self.changes],
+            "headline": self.headline,
+            "leaderless": self.leaderless and self.leaderless.summary(),
             "warning_signs": [sign.summary() for sign in self.warning_signs],
         }
 
@@ -164,17 +185,20 @@ class Audit:
         from electionlab.auditing.plot import plot_changes
 
         if change is None:
-            title = self.headline
+            title = self.headline.partition(";")[0].partition(" (")[0]
             spans = [one.without_leader_ms for one in self.changes]
-            if spans and None not in spans:
+            outage = self.leaderless if self.leaderless and self.leaderless.certain else None
+            if outage:
+                title = f"The cluster still has no leader after {outage.length}"
+            elif spans and None not in spans:
                 total = seconds(sum(filter(None, spans)) / 1e3)
                 title = f"The cluster has no working leader for {total} in all"
-            return plot_changes(self.trace, self.changes, title, ax=ax, size=size)
+            return plot_changes(self.trace, self.changes, title, outage, ax=ax, size=size)
         trace, one = self.trace_of(change), self.changes[change]
         title = f"{one.to} takes over after {one.outage} without a leader"
         if not one.to:
             title = f"{one.from_ or 'The leader'} stops leading, and the logs name no successor"
-        return plot_changes(trace, [one], title, ax=ax, size=size)
+        return plot_changes(trace, [one], title, None, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes the audit as one HTML page without scripts, for use in an incident report."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import copy
 import dataclasses
 import itertools
@@ -16,14 +17,16 @@ from electionlab._util.untrusted import shown
 from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
 from electionlab.auditing.all_down import with_outage_of_all
 from electionlab.auditing.causes import after_unseen_leader, judge
-from electionlab.auditing.changes import Change, Evidence, Member, iso
+from electionlab.auditing.changes import Change, Evidence, Leaderless, Member, iso
 from electionlab.auditing.clocks import Clock, align
 from electionlab.auditing.files import read_logs
 from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
+from electionlab.auditing.losses import end_of, losses_in
 from electionlab.auditing.members import MAX_MEMBERS, record_of
 from electionlab.auditing.mixed_clusters import check_one_history, consistency_notes
 from electionlab.auditing.next_steps import next_steps
+from electionlab.auditing.outlook import doubt_about_calm, leaderless_at_end
 from electionlab.auditing.result import Audit
 from electionlab.auditing.settings import Settings, expected_failover, settings_at, settings_of
 from electionlab.auditing.terms import Term, complete, terms_of
@@ -31,7 +34,7 @@ from electionlab.auditing.timeline import ClusterLog, seconds, time_of
 from electionlab.auditing.to_trace import Views
 from electionlab.auditing.warning_signs import warning_signs
 from electionlab.logs.events import LogEvent
-from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.formats import ETCD, ZOOKEEPER
 from electionlab.logs.lines import utc
 
 #: The folder with example logs from a real three-member etcd cluster. Its leader changes were
@@ -50,7 +53,7 @@ def audit(
     heartbeat_ms: float | None = None,
     members: int | None = None,
 ) -> Audit:
-    """Finds every leader change in the logs of a cluster, and explains why it happened.
+    """Finds every lost leader and every election in the logs of a cluster, and explains why.
 
     Args:
         paths: The logs of some or all members of an etcd, Consul, Nomad, Vault or ZooKeeper
@@ -96,6 +99,12 @@ def audit(
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
     cases = list(_incidents(record, terms, settings, clocks))
+    cases += list(_losses(record, terms, [case for case, _ in cases], settings, clocks))
+    if any(case.loss or not case.won.term for case, _ in cases):
+        cases.sort(key=lambda pair: (pair[0].loss or pair[0].won).at)
+    lost = cases[-1][0].loss if cases else None
+    search = leaderless_at_end(record, lost.at if lost else None, settings.timeout)
+    leaders = [term.leader for term in terms if term.leader]
     expected = expected_failover(record.form, settings, record.size)
     listed = tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members)
     changes = tuple(itertools.starmap(_change, cases))
@@ -111,9 +120,17 @@ def audit(
         if expected
         else None,
         files=files,
-        notes=(*about_files, *record.notes, *_about_logs(record), *_about_terms(record, terms)),
+        notes=(
+            *about_files,
+            *record.notes,
+            *_about_logs(record),
+            *_about_terms(record, terms),
+            *_about_end(search),
+        ),
+        leaderless=search,
+        doubt="" if cases else doubt_about_calm(record, leaders),
         warning_signs=signs,
-        next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed")),
+        next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed", search)),
         _views=Views(record, cases),
     )
 
@@ -148,6 +165,25 @@ def _incidents(
                 yield case, with_outage_of_all(case, judge(case))
 
 
+def _losses(
+    record: ClusterLog, terms: list[Term], listed: list[Incident], common: Settings,
+    clocks: dict[str, Clock],
+) -> Iterator[tuple[Incident, Verdict]]:  # fmt: skip
+    losses = losses_in(record, terms, listed, common.timeout)
+    starts = sorted([*(loss.at for loss in losses), *(case.elected for case in listed), math.inf])
+    for loss in losses:
+        limit = starts[bisect.bisect_right(starts, loss.at)]
+        settings = settings_at(record, common, loss.leader, loss.at)
+        end = end_of(record, loss, limit, settings.timeout)
+        span = (loss.since, limit)
+        error = clocks.get(loss.leader, Clock()).error(*span)
+        first = loss.lines[0] if end.kind == "end" else None
+        case = Incident(
+            record, Term(loss.term, loss.leader, None), end, span, settings, error, first
+        )
+        yield case, judge(case)
+
+
 def _change(case: Incident, verdict: Verdict) -> Change:
     record, took = case.record, case.elected - case.failed_at(verdict)
     split = case.split_votes()
@@ -161,19 +197,23 @@ def _change(case: Incident, verdict: Verdict) -> Change:
     warning = ""
     expected = expected_failover(record.form, case.settings, record.size)
     waited = verdict.cause == "quorum" or verdict.restarts
-    if expected and took > 1.15 * expected[1] + case.slack and not waited:
+    timed = _is_timed(case, verdict) and not case.loss and _shows_failure(case, verdict)
+    if timed and expected and took > 1.15 * expected[1] + case.slack and not waited:
         warning = (
             "With your settings an election after a crash takes "
             f"{seconds(expected[0])} to {seconds(expected[1])}; this one took {seconds(took)}, "
             "so look for a second cause."
         )
-    lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, case.won) if e}
+    last = case.loss or case.won
+    lines = {
+        (e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, last) if e and e.line
+    }
     return Change(
-        at=utc(case.elected),
+        at=utc(last.at),
         from_=record.name(case.old) or None,
-        to=record.name(case.new),
-        term=case.won.term,
-        without_leader_ms=round(took * 1e3) if _is_timed(case, verdict) else None,
+        to=record.name(case.new) or None,
+        term=case.won.term or None,
+        without_leader_ms=round(took * 1e3) if timed else None,
         estimated=verdict.began is None or case.won.coarse,
         cause=verdict.cause,
         sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
@@ -181,6 +221,12 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         failover_warning=warning,
         all_down=bool(verdict.restarts),
     )
+
+
+def _shows_failure(case: Incident, verdict: Verdict) -> bool:
+    """Whether a line shows the old leader's failure. If not, it may have been long before."""
+    noticed = case.first_suspicion and (case.first_suspicion.peer or case.form is ZOOKEEPER)
+    return bool(case.old or noticed or verdict.began is not None)
 
 
 def _is_timed(case: Incident, verdict: Verdict) -> bool:
@@ -216,13 +262,13 @@ def _member(record: ClusterLog, member: str, clock: Clock) -> Member:
 
 def _about_logs(record: ClusterLog) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
-    if not record.logs:
+    if not record.logs and not record.unattributed.events:
         yield (
             "No line about an election could be read, so changes may have been missed. The servers "
             "must log at level INFO or finer, with a date and time in every line. If you exported "
             "the logs from a log service, export the raw lines."
         )
-    elif len(record.logs) < record.size:
+    elif 0 < len(record.logs) < record.size:
         count = record.size - len(record.logs)
         who = (
             record.called(*missing)
@@ -247,27 +293,17 @@ def _about_gaps(record: ClusterLog) -> Iterator[str]:
             yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
+def _about_end(search: Leaderless | None) -> Iterator[str]:
+    if search:
+        who = " and ".join("server " * name.isdecimal() + name for name in search.members)
+        text = f"When the logs end, {who} still had no leader, since {iso(search.since)}."
+        if not search.certain:
+            text += " This proves no outage, as later lines or other logs may show a leader."
+        yield text
+
+
 def _about_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
     if unseen := [term for term in terms[1:] if not term.began]:
         which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
         more = f" and {len(unseen) - 10} more" * (len(unseen) > 10)
         yield f"Some elections are not listed, because the winner's log lacks them: {which}{more}."
-    since = max((term.began.at for term in terms if term.began), default=-math.inf)
-    settled = {ETCD: "follows", HASHICORP: "follower leader", ZOOKEEPER: "follows won"}[record.form]
-    waiting = {}
-    for member, log in record.logs.items():
-        ended = log.all("no_quorum resigns", since) or log.all("lost", since, peer=member)
-        if ended and (not terms or terms[-1].leader == member):
-            why = " because no majority answered it" * (ended[0].kind == "no_quorum")
-            yield (
-                f"At {iso(utc(ended[0].at))}, {record.called(member)} stopped leading{why} "
-                f"({shown(ended[0].file)}:{ended[0].line}), but the logs show no successor."
-            )
-        last = log.last(settled, since)
-        if candidate := log.first("candidate", last.at if last else since):
-            waiting[member] = candidate.at
-    if waiting:
-        yield (
-            f"When the logs end, {record.called(*waiting)} still had no leader, since "
-            f"{iso(utc(min(waiting.values())))}."
-        )

@@ -12,7 +12,10 @@ from electionlab.auditing.timeline import ClusterLog, EventIndex
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import HASHICORP, ZOOKEEPER
 
-_LOOKING = re.compile(r"n\.state:LOOKING|LOOKING \(n")
+LOOKING = re.compile(r"n\.state:LOOKING|LOOKING \(n")
+_LOG_TERM = re.compile(r"\[logterm: (\d{1,18})")
+#: Split votes may delay the first election of a new cluster until this term.
+_YOUNG = 5
 
 
 @dataclasses.dataclass
@@ -105,7 +108,7 @@ def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
         backers = {
             line.peer for vote, line in cast
             if vote[4] == leads[4]
-            and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
+            and (vote[1] == leads[1] == last[1] or not LOOKING.search(line.detail))
         }  # fmt: skip
         # In this vote, a server claims that it is already the leader. The claim may be stale, so
         # accept it only if a majority of the servers name the same leader.
@@ -206,4 +209,20 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
         if began and record.form is ZOOKEEPER and began.kind == "timeout":
             broken = {e.peer for e in log.all("link", began.at - 0.5, began.at + 0.5)}
             return broken.pop() if len(broken) == 1 else ""
-    return None
+    return "" if _had_a_past(record, first) else None
+
+
+def _had_a_past(record: ClusterLog, first: LogEvent) -> bool:
+    """Whether the line ``first`` shows an election, and the cluster had a leader before it."""
+    before = record.all("start candidate voted asks asked", before=first.at)
+    if first.kind == "follows" and not any(
+        (event.kind, event.term) == ("voted", first.term) for event in before
+    ):
+        return False  # The member may only have found a leader that was elected long ago.
+    if record.form is ZOOKEEPER:
+        return True  # An epoch is used up only when a majority has joined a leader.
+    # The entries in an etcd member's log carry the term of the leader that wrote them.
+    if written := [int(n) for event in before for n in _LOG_TERM.findall(event.text)]:
+        return max(written) > 1
+    new = any(event.kind == "candidate" and 0 < event.term <= 2 for event in before)
+    return not new and first.term > _YOUNG

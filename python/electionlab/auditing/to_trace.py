@@ -36,6 +36,8 @@ class Views:
         times = [case.failed_at(verdict) for case, verdict in cases]
         for case, _ in cases:
             times += [case.elected, min(case.left, case.until, case.elected + 3 * case.timeout)]
+        if cases and last == len(self.cases) - 1 and cases[-1][0].loss:
+            times += [event.at for event in record.all("timeout retry candidate", max(times))[-1:]]
         times = times or [event.at for event in record.all("*")] or [0.0]
         margin = cases[0][0].timeout if cases else 1.0
         start = min(times) - margin

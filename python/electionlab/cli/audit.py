@@ -48,12 +48,15 @@ def audit(
     of the old leader. The cause is one of killed, stopped, paused, disk, transferred, isolated,
     oneway, quorum, disrupted, timeout, the coarser exited and unreachable, and unknown.
 
+    The exit code is 1 if no line about a leader or an election could be read.
+
     \b
     Examples:
       electionlab audit --example
       electionlab audit --example --html incident.html
     """  # noqa: D301
     from electionlab.auditing import run as auditing
+    from electionlab.auditing.outlook import NOTHING_READ
 
     if not logs and not example and sys.stdin.isatty():
         raise ValueError("LOG: must name at least one log file; or try --example")
@@ -79,3 +82,5 @@ def audit(
         output.print_json(result.summary())
     else:
         output.print_lines(str(result))
+    if result.doubt == NOTHING_READ:
+        raise typer.Exit(1)

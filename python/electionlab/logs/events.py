@@ -10,6 +10,7 @@ retry           gives up on an election and tries again
 candidate       runs for election
 won             wins the election of ``term``
 leader          begins to serve as leader
+acquires        announces that it leads; ``deposed`` announces that it no longer does
 follower        becomes a follower
 follows, lost   learns that ``peer`` leads, or stops following it
 asks, asked     sends ``peer`` a vote request, or receives one from it

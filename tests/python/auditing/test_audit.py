@@ -17,6 +17,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab._util import system
 from electionlab.auditing.causes import CAUSES
+from electionlab.auditing.changes import Change
 from electionlab.auditing.run import EXAMPLE
 from electionlab.cli import app
 from electionlab.logs import events, scan
@@ -76,6 +77,12 @@ def facts(audit: el.types.Audit) -> list[tuple[Any, ...]]:
     return [(change.term, change.from_, change.to, change.cause) for change in audit.changes]
 
 
+def term_of(change: Change, name: str) -> int | None:
+    """The term of an entry. A loss gets that of the nearest change from the same leader."""
+    same = (other for other in whole(name).changes if other.from_ == change.from_)
+    return change.term or min(same, key=lambda other: abs(other.at - change.at)).term
+
+
 def replaced(files: Files, old: str, new: str) -> Files:
     return {name: [re.sub(old, new, line) for line in lines] for name, lines in files.items()}
 
@@ -127,8 +134,9 @@ def test_a_missing_member_causes_no_wrong_answer(name: str, left_out: int) -> No
     assert any("missing" in note for note in audit.notes)
     causes = {change.term: change.cause for change in whole(name).changes}
     for change in audit.changes:
-        vaguer = "isolated" if causes[change.term] == "oneway" else "unknown"
-        assert change.cause in (*also_true(causes[change.term]), vaguer)
+        true = causes[term_of(change, name)]
+        vaguer = "isolated" if true == "oneway" else "unknown"
+        assert change.cause in (*also_true(true), vaguer)
         assert change.cause not in VAGUE or "would settle it" in change.sentence
 
 
@@ -160,7 +168,7 @@ def test_a_log_that_begins_late_causes_no_wrong_answer(
         for start in [n for n, line in enumerate(lines, start=1) if mark in line][:3]:
             for change in audit_of(files | {file: lines[start:]}, tmp_path).changes:
                 if change.cause == "paused":
-                    assert causes.get(change.term) == "paused", (file, start)
+                    assert causes.get(term_of(change, name)) == "paused", (file, start)
 
 
 def test_the_audit_reports_missing_log_lines_and_asks_for_the_complete_log(tmp_path: Path) -> None:
@@ -181,7 +189,8 @@ def test_the_cause_of_an_unlogged_election_is_not_attributed_to_another_one(tmp_
     killed = next(change for change in whole("nomad").changes if change.cause == "killed")
     at = killed.at.timestamp()
     files = without(files_of("nomad"), f"{killed.to}.log", at - 0.005, at + 0.5)
-    assert "killed" not in [change.cause for change in audit_of(files, tmp_path).changes]
+    found = [row for row in facts(audit_of(files, tmp_path)) if row[3] == "killed"]
+    assert found == [(None, killed.from_, None, "killed")]
 
 
 def test_missing_candidate_lines_are_not_mistaken_for_a_second_cluster(tmp_path: Path) -> None:
@@ -196,7 +205,8 @@ def test_zookeeper_logs_without_exceptions_do_not_imply_a_kill(tmp_path: Path) -
 
 def test_the_audit_reports_a_leader_that_stepped_down_without_a_successor(tmp_path: Path) -> None:
     audit = audit_of({"log": files_of("example")["member3.log"][:103]}, tmp_path)
-    assert "member3 stopped leading because no majority answered it" in " ".join(audit.notes)
+    assert facts(audit)[-1][:3] == (None, "member3", None)
+    assert "quorum is not active" in str(audit.changes[-1])
     assert not whole("example").notes
 
 

@@ -150,7 +150,7 @@ def test_an_outage_of_all_members_is_recognised_in_the_other_systems(
         ]
         for n in (1, 2, 3)
     }
-    (change,) = audit_of(files, tmp_path).changes
+    change = audit_of(files, tmp_path).changes[-1]
     assert (change.all_down, change.without_leader_ms) == (True, None)
 
 
