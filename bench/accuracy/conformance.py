@@ -342,7 +342,7 @@ def _tiny(count: int, folder: Path) -> bool:
     verdicts: collections.Counter[tuple[bool, str]] = collections.Counter()
     for seed in range(count):
         log = brute_force.random_log(seed, 2 if seed % 20 else 3)
-        result = judged(list(map(str, log)), folder, servers=3)
+        result = judged(list(map(str, log)), folder, servers=3, missing="events")
         verdicts[brute_force.allowed(log), result.verdict] += 1
     print("(allowed, verdict):", verdicts)
     return (True, "invalid") not in verdicts

@@ -125,6 +125,17 @@ def test_a_role_that_is_printed_in_the_middle_of_a_change_is_no_violation(judge:
     assert judge(before, "1 L 4 tick", after, pattern=pattern).verdict == "invalid"
 
 
+@pytest.mark.parametrize(
+    ("votes", "verdict"),
+    [("3", "valid"), ("3/5", "valid"), ("2", "invalid"), ("1,2", "valid"), ("[0 3]", "invalid"),
+     ("[true true]", "valid"), ("map[1:true]", "valid")],
+)  # fmt: skip
+def test_a_leader_may_say_how_many_or_whose_votes_it_has(
+    judge: Any, votes: str, verdict: str
+) -> None:
+    assert judge(f"S0 leader term=1 votes={votes}", servers=5).verdict == verdict
+
+
 def test_a_vote_that_has_arrived_must_survive_a_restart(judge: Any) -> None:
     first = "S0 candidate term=14; S1 grant term=14 to=0"
     second = "S1 start; S1 grant term=14 to=2; S2 leader term=14"

@@ -47,6 +47,8 @@ _DENIES = re.compile(
     r"|\b(?:try|want|wait|step|S\b)",
     re.IGNORECASE,
 )
+_COUNT = re.compile(r"([0-9]{1,9})(?:/[0-9]+)?")
+_SERVERS = re.compile(r"[\[({]?[\w., -]+[])}]?")
 _WHOLE = re.compile(r"-1|[0-9]{1,19}")
 _NUMBER = re.compile(r"[0-9]{1,30}(\.[0-9]+)?")
 _CLOCK = re.compile(r"([0-9]{1,2}):([0-9]{2}):([0-9]{2}(?:[.,][0-9]+)?)")
@@ -345,8 +347,11 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         e.role = _ROLES.get(fields["role"].lower().removeprefix("state"))
     if word in ("candidate", "leader"):
         e.tally = numbers.get("tally")
-        if "votes" in fields:
-            e.counted = tuple(map(_name, re.findall(r"[^][(){}\s,;]+", fields["votes"])))
+        votes = fields.get("votes", "")
+        if count := _COUNT.fullmatch(votes):
+            e.tally = int(count[1])
+        elif _SERVERS.fullmatch(votes) and not re.search("true|false", votes):
+            e.counted = tuple(map(_name, re.findall(r"[\w.-]+", votes)))
     if (vote := fields.get("vote")) and vote.lower() not in _NO_VOTE:
         e.vote = _name(vote)
     elif vote:
