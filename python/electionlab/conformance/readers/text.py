@@ -348,7 +348,7 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     if word in ("candidate", "leader"):
         e.tally = numbers.get("tally")
         votes = fields.get("votes", "")
-        if count := _COUNT.fullmatch(votes):
+        if e.tally is None and (count := _COUNT.fullmatch(votes)):
             e.tally = int(count[1])
         elif _SERVERS.fullmatch(votes) and not re.search("true|false", votes):
             e.counted = tuple(map(_name, re.findall(r"[\w.-]+", votes)))
