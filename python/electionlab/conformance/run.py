@@ -470,9 +470,10 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         replayed = missing == "nothing" and record.replayable
         if doubt := doubt or _too_little_read(record, replayed):
             return Conformance(verdict="unknown", sentence=doubt, **about)
-        sentence = f"the search found votes, logs and an order that fit all {_count(len(lines), 'event')}"
+        counted = _count(len(lines), "event")
+        sentence = f"the search found votes, logs and an order that fit all {counted}"
         if replayed:
-            sentence = f"Raft allows all {_count(len(lines), 'event')}"
+            sentence = f"Raft allows all {counted}"
         return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
     sentence = untrusted.shown(f"server {broken.server} {broken.description}", 600)
     if record.doubt and broken.line >= record.doubt[0]:
