@@ -75,6 +75,8 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
     if form is ETCD:
         record.names = _etcd_names(record)
     record.members.sort(key=record.name)
+    if form is HASHICORP:
+        _drop_second_names(record, events)
     record.size = _size(record)
     if form is HASHICORP:
         _count_each_once(record, known)
@@ -109,6 +111,19 @@ def _drop_strangers(logs: Sequence[Log]) -> None:
         ]
 
 
+def _drop_second_names(record: ClusterLog, events: Sequence[LogEvent]) -> None:
+    """Leaves out the bare addresses of peers if they may belong to peers that are known by id."""
+    located = {id for e in events if "oter " in e.text for id, _ in _SERVER.findall(e.text)}
+    unsure = set(record.members) - set(record.logs) - located
+    addresses = {member for member in unsure if ":" in member}
+    if addresses and len(addresses) <= len(unsure - addresses):
+        record.members = [member for member in record.members if member not in addresses]
+        record.notes.append(
+            f"The logs do not link {record.called(*addresses)} to a server id, so one member may "
+            "appear under two names."
+        )
+
+
 def _count_each_once(record: ClusterLog, known: set[str]) -> None:
     """Corrects the members if some call themselves by an address that their peers do not use."""
     configured = {id for e in record.all("start config") for id, _ in _SERVER.findall(e.text)}
@@ -141,6 +156,7 @@ def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[
         host, _, port = spelling.rpartition(":")
         for other in _LOOPBACK * (host in _LOOPBACK):
             ids.setdefault(f"{other}:{port}", id)
+    ids |= _named_after_ids(events, ids)
     servers = (_NAMED.match(event.detail) for event in events if event.kind == "server")
     names = {ids.get(named[2], named[2]): named[1] for named in servers if named}
     for event in events:
@@ -156,6 +172,24 @@ def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[
         if event.kind == "asked":
             event.detail = aliases.get(event.detail, event.detail)
     return names, set(ids.values()) | {e.peer for e in events if e.kind in _ABOUT_OTHERS} - {""}
+
+
+def _named_after_ids(events: Sequence[LogEvent], ids: dict[str, str]) -> dict[str, str]:
+    """Returns the ids of unresolved addresses whose host is named after a server, as in a.test:1.
+
+    An address is left alone if that host seems to run several servers.
+    """
+    names = {name for event in events for name in (event.member, event.peer)} | set(ids.values())
+    hosts = collections.defaultdict(list)
+    for name in names - set(ids):
+        if match := re.fullmatch(r"([a-zA-Z][\w-]*)(?:\.[\w.-]*)?(:\d+)", name):
+            hosts[match[1]].append(match)
+    return {
+        match[0]: id
+        for id, (match, *others) in hosts.items()
+        if id in names and not others
+        and all(address.endswith(match[2]) for address, owner in ids.items() if owner == id)
+    }  # fmt: skip
 
 
 def _authors(events: Piece) -> set[str]:
@@ -254,7 +288,9 @@ def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     # complete if a log line lists the servers. It is also assumed to be complete if its size is
     # odd, because clusters usually have an odd size.
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
-    all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
+    # If it mixes ids and addresses, it may hold a member twice, so its size says nothing.
+    odd = len(known) % 2 == 1 and len({":" in member for member in known}) == 1
+    all_known = len(known) > 2 and (listed or odd)
 
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]

@@ -79,7 +79,7 @@ def _after_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Ite
     slow = reporting("slow_sync")
     if who := _names(slow):
         yield (
-            f"Disk syncs were slow on {who}, so check {WHERE_TO_LOOK['disk']}. No write commits "
+            f"Disk syncs were slow on {who}, so check {WHERE_TO_LOOK['disk']}. Writes stall "
             "while a majority waits for its disks, even if the leader stays."
         )
     if who := _names(reporting("late_heartbeat") - slow):

@@ -166,6 +166,16 @@ def test_restarts_one_after_the_other_are_not_an_outage_of_all(tmp_path: Path) -
     assert not change.all_down
 
 
+def test_a_peer_with_an_id_and_an_unlinked_address_is_not_a_further_member(tmp_path: Path) -> None:
+    lines = [f"failed to contact: server-id={id} time=2.5s" for id in "bc"]
+    lines.append("rejecting vote request since we have a leader: from=192.0.2.2:1")
+    lines.append('entering follower state: follower="Node at 192.0.2.1:1 [Follower]"')
+    log = [f"2031-01-01T10:00:00.000Z [WARN]  storage.raft: {line}" for line in lines]
+    audit = audit_of({"log": log}, tmp_path)
+    assert [member.id for member in audit.members] == ["192.0.2.1:1", "b", "c"]
+    assert any("192.0.2.2:1" in note for note in audit.notes)
+
+
 def test_a_stranger_on_zookeepers_election_port_is_not_a_member(tmp_path: Path) -> None:
     line = "2031-07-29 17:42:44,000 [myid:1] - WARN - Connection broken for id {}, my id = 1"
     audit = audit_of({"log": [line.format(2), line.format(188978561024)]}, tmp_path)
@@ -181,6 +191,16 @@ def test_a_member_with_two_addresses_is_counted_once(host: str, tmp_path: Path) 
     assert facts(audit) == facts(whole("hashicorp-text"))
     first = {name: lines[:2] for name, lines in files.items()}
     assert len(audit_of(first, tmp_path).members) == 3
+
+
+@pytest.mark.parametrize(("ports", "count"), [([1], 1), ([1, 2], 3)])
+def test_a_host_named_after_a_server_is_that_server_unless_it_runs_several(
+    ports: list[int], count: int, tmp_path: Path
+) -> None:
+    lines = ["failed to contact: server-id=b time=2.5s"]
+    lines += [f"rejecting vote request since we have a leader: from=b.test:{p}" for p in ports]
+    log = [f"2031-01-01T10:00:00.000Z [WARN]  storage.raft: {line}" for line in lines]
+    assert len(audit_of({"log": log}, tmp_path).members) == count
 
 
 @pytest.mark.slow
