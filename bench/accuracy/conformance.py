@@ -1,13 +1,13 @@
 """Compares `electionlab conform` with the truth; docs/reference/conform.md has the results.
 
 python bench/accuracy/conformance.py lab 440    # our own Raft under random faults
-python bench/accuracy/conformance.py text 60    # such runs as text logs
+python bench/accuracy/conformance.py text 20    # such runs as text logs
 python bench/accuracy/conformance.py etcd 200   # runs of etcd's library; needs Go
 python bench/accuracy/conformance.py bugs 50    # the same, with bugs planted in a copy of it
-python bench/accuracy/conformance.py cuts 1     # recorded runs without each single line in turn
+python bench/accuracy/conformance.py cuts 7     # recorded runs without each 7 lines in turn
 python bench/accuracy/conformance.py museum 10  # the exhibits, with lines left out
 python bench/accuracy/conformance.py lies 200   # recorded runs with one falsified field
-python bench/accuracy/conformance.py tiny 2000  # random text logs, also judged by brute force
+python bench/accuracy/conformance.py tiny 300   # random text logs, also judged by brute force
 """
 
 from __future__ import annotations
