@@ -93,9 +93,9 @@ def _logs_at(name: str, path: Path) -> Iterator[Log]:
 
 
 def _account(log: Log) -> LogFile:
-    used = {event.line for events in log.events.values() for event in events}
+    used = {event.line for events in log.events.values() for event in events} | log.leases.kept
     reasons = collections.Counter(why for line, why in log.unread.items() if line not in used)
-    reasons[_REPEATED] = log.repeated
+    reasons[_REPEATED] = log.repeated + log.leases.count - len(log.leases.kept)
     problem = log.damage
     if not (problem or log.recognised):
         problem = "it is empty" if log.empty else "it is not a log in a known format"
@@ -110,7 +110,7 @@ def _unread(file: LogFile) -> dict[str, int]:
 def _refusal(paths: dict[str, Path], logs: Sequence[Log]) -> str:
     wanted = (
         "must be the log of an etcd, Consul, Nomad, Vault (hashicorp/raft) or ZooKeeper server, "
-        "as text, JSON lines or CSV"
+        "or of a Kubernetes controller, as text, JSON lines or CSV"
     )
     if not logs:
         return f"paths={list(paths)}: must name at least one log file"

@@ -6,7 +6,8 @@ import base64
 from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 
-from electionlab.auditing.changes import Change, iso
+from electionlab.auditing.changes import Change, Evidence, iso
+from electionlab.auditing.lease_losses import LeaseLoss
 
 _STYLE = """
 body { font: 15px/1.45 system-ui, sans-serif; color: #1b1b1b; background: #fff;
@@ -35,6 +36,7 @@ def report_of(
     changes: Sequence[Change],
     signs: Mapping[str, Sequence[str]],
     steps: Sequence[str],
+    leases: Sequence[LeaseLoss],
 ) -> str:
     """Returns the HTML of the report. The plot is left out if ``png`` is empty."""
     title, data = escape(headline), base64.b64encode(png).decode()
@@ -43,16 +45,19 @@ def report_of(
         f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
         '<meta name="viewport" content="width=device-width, initial-scale=1">',
         f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
+        _list(f"{x.when} {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]),
         _list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_SUMMED_UP]),
         "<p>The other changes follow below.</p>" * (len(changes) > _MAX_SUMMED_UP),
         *(f'<p class="note">{escape(note)}</p>' for note in notes),
         f"<h2>What to do next</h2>\n{_list(steps)}",
+        "<h2>Lost leases</h2>" * bool(leases),
+        *map(_lease_section, leases),
         "<h2>Timeline and evidence</h2>" * bool(changes),
         data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
         *map(_section, changes),
         "<h2>Warning signs</h2>" * bool(signs),
         *(f"<h3>{escape(name)}</h3>{_list(texts)}" for name, texts in signs.items()),
-        "<h2>Settings and clocks</h2>",
+        "<h2>Input, settings and clocks</h2>",
         *(f"<p>{escape(remark)}</p>" for remark in remarks),
         "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock offsets.",
         "</footer>\n</body>\n</html>\n",
@@ -65,15 +70,29 @@ def _list(texts: Iterable[str]) -> str:
 
 
 def _section(change: Change) -> str:
-    rows = "".join(
-        f"<tr><td>{iso(line.at)[11:-1]}<td>{escape(line.member)}<td>{escape(line.message)}"
-        for line in change.evidence
-    )
-    lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in change.evidence)
     warning = change.failover_warning and f'<p class="note">{escape(change.failover_warning)}</p>'
     return (
         f'<section><h3>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
         f"{escape(change.title.replace(' -> ', ' → '))}</h3>\n"
-        f"<p>{escape(change.sentence)}</p>{warning}\n<table>{rows}</table>\n"
-        f"<details><summary>Original lines</summary><pre>{escape(lines)}</pre></details></section>"
+        f"<p>{escape(change.sentence)}</p>{warning}\n{_quoted(change.evidence)}</section>"
+    )
+
+
+def _lease_section(loss: LeaseLoss) -> str:
+    return (
+        f'<section><h3>{loss.when} <span class="cause {loss.cause}">{loss.cause}</span> '
+        f"{escape(loss.title)}</h3>\n<p>{escape(loss.sentence)} {escape(loss.etcd_sentence)}</p>\n"
+        f"{_quoted(loss.evidence, timed=bool(loss.at))}</section>"
+    )
+
+
+def _quoted(evidence: Sequence[Evidence], timed: bool = True) -> str:
+    rows = "".join(
+        f"<tr><td>{iso(line.at)[11:-1] * timed}<td>{escape(line.member)}<td>{escape(line.message)}"
+        for line in evidence
+    )
+    lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in evidence)
+    return (
+        f"<table>{rows}</table>\n"
+        f"<details><summary>Original lines</summary><pre>{escape(lines)}</pre></details>"
     )

@@ -15,6 +15,7 @@ from electionlab._util.validation import path_of, whole_number
 from electionlab.auditing.changes import NO_DATE, Change, Leaderless, Member, iso, wrapped
 from electionlab.auditing.files import LogFile, how_much_was_read
 from electionlab.auditing.html_report import report_of
+from electionlab.auditing.lease_losses import CONTROLLERS, LeaseLoss, headline_of
 from electionlab.auditing.outlook import NOTHING_READ
 from electionlab.auditing.timeline import seconds
 from electionlab.auditing.to_trace import Views
@@ -46,7 +47,8 @@ class Audit:
     """The leader changes that `audit` found. Print it for a report.
 
     Attributes:
-        system: "etcd", "hashicorp/raft" or "ZooKeeper".
+        system: "etcd", "hashicorp/raft" or "ZooKeeper". If only controllers' logs were given, it is
+            "Kubernetes controllers", the timeouts are 0, and `settings_source` is "none".
         members: The members, in the order of the nodes in `trace`.
         changes: The changes, oldest first.
         election_timeout_ms: The election timeout (ZooKeeper: syncLimit ticks).
@@ -61,6 +63,7 @@ class Audit:
             they do.
         warning_signs: The signs of trouble in each member's log, also if the leader stayed.
         next_steps: What to do next, as sentences.
+        lease_losses: The leases that Kubernetes controllers lost, oldest first.
     """
 
     system: str
@@ -76,10 +79,19 @@ class Audit:
     doubt: str
     warning_signs: tuple[WarningSign, ...]
     next_steps: tuple[str, ...]
-    _views: Views = dataclasses.field(compare=False)
+    _views: Views | None = dataclasses.field(compare=False)
+    lease_losses: tuple[LeaseLoss, ...] = ()
 
     @property
     def headline(self) -> str:
+        """A one-line summary of the lost leases, if any, and of what happened in the cluster."""
+        if self.system == CONTROLLERS:
+            return headline_of(self.lease_losses)
+        leases = f"{headline_of(self.lease_losses)}. " if self.lease_losses else ""
+        return leases + self._cluster_headline
+
+    @property
+    def _cluster_headline(self) -> str:
         """A one-line summary: an outage at the end of the logs, the changes and their causes."""
         count, search = len(self.changes), self.leaderless
         parts = []
@@ -103,6 +115,8 @@ class Audit:
     @property
     def remarks(self) -> list[str]:
         """The report's sentences about the input, the timeout, the failover time and the clocks."""
+        if self.system == CONTROLLERS:
+            return [how_much_was_read(self.files)]
         timeout = seconds(self.election_timeout_ms / 1e3)
         found = [
             how_much_was_read(self.files),
@@ -130,7 +144,7 @@ class Audit:
     def __str__(self) -> str:
         about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
         head = "\n".join(line for text in about for line in wrapped(text, ""))
-        return "\n\n".join([head, *map(str, self.changes), *self._ending()])
+        return "\n\n".join([head, *map(str, (*self.lease_losses, *self.changes)), *self._ending()])
 
     def _ending(self) -> Iterator[str]:
         if signs := by_member(self.warning_signs, self.members):
@@ -150,6 +164,7 @@ class Audit:
             "headline": self.headline,
             "leaderless": self.leaderless and self.leaderless.summary(),
             "warning_signs": [sign.summary() for sign in self.warning_signs],
+            "lease_losses": [loss.summary() for loss in self.lease_losses],
         }
 
     def to_frame(self) -> pd.DataFrame:
@@ -163,14 +178,20 @@ class Audit:
         return frame.assign(at=pd.to_datetime(frame["at"].mask(undated), utc=True))
 
     @property
+    def _roles(self) -> Views:
+        if not self._views:
+            raise ValueError("a trace or plot needs a cluster's logs, but these are controllers'")
+        return self._views
+
+    @property
     def trace(self) -> ObservedTrace:
         """A trace of the members' roles that covers all leader changes."""
-        return self._views.trace(0, len(self.changes) - 1)
+        return self._roles.trace(0, len(self.changes) - 1)
 
     def trace_of(self, change: int) -> ObservedTrace:
         """Returns the trace around one leader change, given by its index in `changes`."""
         index = whole_number("change", change, 0, len(self.changes) - 1)
-        return self._views.trace(index, index)
+        return self._roles.trace(index, index)
 
     def plot(
         self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
@@ -185,7 +206,7 @@ class Audit:
         from electionlab.auditing.plot import plot_changes
 
         if change is None:
-            title = self.headline.partition(";")[0].partition(" (")[0]
+            title = self._cluster_headline.partition(";")[0].partition(" (")[0]
             spans = [one.without_leader_ms for one in self.changes]
             outage = self.leaderless if self.leaderless and self.leaderless.certain else None
             if outage:
@@ -209,8 +230,9 @@ class Audit:
             png = png_of(self.plot, len(self.members))
         signs = by_member(self.warning_signs, self.members)
         page = report_of(
-            self.headline, self.remarks, self.notes, png, self.changes, signs, self.next_steps
-        )
+            self.headline, self.remarks, self.notes, png, self.changes, signs, self.next_steps,
+            self.lease_losses,
+        )  # fmt: skip
         path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:

@@ -19,6 +19,7 @@ from electionlab.auditing.all_down import with_outage_of_all
 from electionlab.auditing.causes import after_unseen_leader, judge
 from electionlab.auditing.changes import Change, Evidence, Leaderless, Member, iso
 from electionlab.auditing.clocks import Clock, align
+from electionlab.auditing.controllers import audit_of_controllers, of_servers, with_lease_losses
 from electionlab.auditing.files import read_logs
 from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
@@ -59,7 +60,8 @@ def audit(
         paths: The logs of some or all members of an etcd, Consul, Nomad, Vault or ZooKeeper
             cluster, in any order. They may be gzipped or rotated. A folder, a zip file or a tar
             file stands for the files in it, and "-" for the standard input. Files that are not
-            such logs are skipped with a note.
+            such logs are skipped with a note. The logs of Kubernetes controllers may be given
+            too, or alone.
         example: Audit the logs of a real etcd cluster that come with the package.
         election_timeout_ms: The election timeout (ZooKeeper: tickTime times syncLimit). By default
             it is read from the logs.
@@ -84,7 +86,9 @@ def audit(
         )
     )
     size = None if members is None else whole_number("members", members, 1, MAX_MEMBERS)
-    logs, files, about_files = read_logs(_paths(paths, example))
+    every, files, about_files = read_logs(_paths(paths, example))
+    if not (logs := of_servers(every)):
+        return audit_of_controllers(every, files, about_files)
     record = record_of(logs)
     record.size = size or record.size
     complete(record)
@@ -109,7 +113,7 @@ def audit(
     listed = tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members)
     changes = tuple(itertools.starmap(_change, cases))
     signs = tuple(warning_signs(record, logs))
-    return Audit(
+    result = Audit(
         system=record.form.name,
         members=listed,
         changes=changes,
@@ -133,6 +137,7 @@ def audit(
         next_steps=tuple(next_steps(changes, signs, listed, settings.source == "assumed", search)),
         _views=Views(record, cases),
     )
+    return with_lease_losses(result, record, every)
 
 
 def _paths(paths: Paths, example: bool) -> dict[str, Path]:

@@ -48,6 +48,8 @@ def audit(
     of the old leader. The cause is one of killed, stopped, paused, disk, transferred, isolated,
     oneway, quorum, disrupted, timeout, the coarser exited and unreachable, and unknown.
 
+    Also reads the logs of Kubernetes controllers ("leaderelection lost"), alone or with etcd's.
+
     The exit code is 1 if no line about a leader or an election could be read.
 
     \b
@@ -82,5 +84,5 @@ def audit(
         output.print_json(result.summary())
     else:
         output.print_lines(str(result))
-    if result.doubt == NOTHING_READ:
+    if result.doubt == NOTHING_READ and not result.lease_losses:
         raise typer.Exit(1)

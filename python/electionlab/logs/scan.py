@@ -18,6 +18,7 @@ from electionlab._util.untrusted import UntrustedFileError
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.exports import without_csv
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
+from electionlab.logs.leases import LeaseLog
 from electionlab.logs.lines import duration, first_time, flaw
 
 #: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
@@ -60,11 +61,13 @@ class Log:
     unread: dict[int, str] = dataclasses.field(default_factory=dict)
     #: How many lines were dropped because they repeat others.
     repeated: int = 0
+    #: The lines of Kubernetes controllers about their leases.
+    leases: LeaseLog = dataclasses.field(default_factory=LeaseLog)
 
     @property
     def recognised(self) -> bool:
         """Whether the file is in one of the known formats."""
-        return bool(self.events)
+        return bool(self.events or self.leases.count)
 
 
 def scan(name: str, blocks: Iterable[bytes]) -> Log:
@@ -81,6 +84,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
                         scanners[form] = _Scanner(form, name)
             for scanner in scanners.values():
                 scanner.read(block, lines)
+            log.leases.read(block, lines)
             lines += block.count(b"\n")
     except UntrustedFileError as error:
         log.damage = str(error)
