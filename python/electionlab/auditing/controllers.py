@@ -29,7 +29,7 @@ def with_lease_losses(audit: Audit, record: ClusterLog | None, logs: Sequence[Lo
         return audit
     etcd = None
     if record and record.form is ETCD:
-        etcd = EtcdHistory(record, logs, audit.members, audit.changes, audit.leaderless)
+        etcd = EtcdHistory(audit, record, logs)
     losses, notes = lease_losses(logs, etcd)
     return dataclasses.replace(
         audit,

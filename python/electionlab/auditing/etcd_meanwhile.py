@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from electionlab._util.untrusted import shown
-from electionlab.auditing.changes import Change, Evidence, Leaderless, Member, iso
+from electionlab.auditing.changes import Evidence, iso
 from electionlab.auditing.timeline import ClusterLog, seconds
 from electionlab.logs.lines import utc
 from electionlab.logs.scan import Log
+
+if TYPE_CHECKING:
+    from electionlab.auditing.result import Audit
 
 #: Trouble that lasts fewer seconds than this leaves time for several more attempts to renew.
 _BRIEF = 5.0
@@ -26,20 +30,14 @@ class EtcdHistory:
         end: The last time in the logs, in seconds since 1970, or 0 if they have no time.
     """
 
-    def __init__(
-        self,
-        record: ClusterLog,
-        logs: Sequence[Log],
-        members: Sequence[Member],
-        changes: Sequence[Change],
-        leaderless: Leaderless | None,
-    ) -> None:
-        self._record, self._changes, self._leaderless = record, changes, leaderless
+    def __init__(self, audit: Audit, record: ClusterLog, logs: Sequence[Log]) -> None:
+        self._record, self._changes = record, audit.changes
+        self._leaderless, self._doubt = audit.leaderless, audit.doubt
         self._periods: list[tuple[set[str], float, float]] = []
         for log in logs:
             if log.leases.count and not log.events.get(record.form):
                 continue
-            authors = [member for member in members if shown(log.name) in member.files]
+            authors = [member for member in audit.members if shown(log.name) in member.files]
             ahead = (authors[0].clock_offset_ms or 0) / 1e3 if len(authors) == 1 else 0
             times = [at - ahead for at in log.leases.times()] if record.form in log.events else []
             if times := times + [event.at for event in log.events.get(record.form, ())]:
@@ -74,6 +72,8 @@ class EtcdHistory:
         )
         if (count := len(set().union(*covering))) < self._record.size or not count:
             text += ", but not every member's log is known to cover that time"
+        if self._doubt:
+            text += f". They may hide a leader change ({self._doubt})"
         return "nothing", f"{text}. {clocks}", []
 
     def _stall(self, start: float, end: float) -> list[_Trouble]:

@@ -45,7 +45,7 @@ def report_of(
         f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
         '<meta name="viewport" content="width=device-width, initial-scale=1">',
         f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
-        _list(f"{x.when} {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]),
+        _list(f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]),
         _list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_SUMMED_UP]),
         "<p>The other changes follow below.</p>" * (len(changes) > _MAX_SUMMED_UP),
         *(f'<p class="note">{escape(note)}</p>' for note in notes),

@@ -271,9 +271,7 @@ def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None)
         sentence += " These logs do not show who acquired it next."
     lines = dict.fromkeys(filter(None, [*errors[:1], *errors[-1:], end, loss.exit, successor]))
     evidence = [
-        Evidence(
-            utc(x.at), _who(x), shown(x.file), x.line, shown(x.text, 8000), shown(x.message, 180)
-        )
+        Evidence(utc(x.at), _who(x), shown(x.file), x.line, shown(x.text, 8000), _short(x))
         for x in sorted(lines, key=time_of)
     ]
     kind, meanwhile, more = None, "", list[Evidence]()
@@ -294,6 +292,11 @@ def _succeeds(acquired: LeaseLine, loss: _Loss) -> bool:
     if math.isfinite(loss.held_from):
         return acquired.at > loss.held_from
     return acquired.source != loss.end.source
+
+
+def _short(line: LeaseLine) -> str:
+    """Returns the message without the path of its URL, which would crowd out the error."""
+    return shown(re.sub(r'/apis?/[^\s"]+', "/…", line.message), 240)
 
 
 def _who(line: LeaseLine) -> str:

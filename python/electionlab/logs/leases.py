@@ -199,7 +199,7 @@ def _parse(raw: bytes, number: int) -> LeaseLine | None:
         before = klog or _JSON_MESSAGE.search(plain, 0, start)
         start = before.end() if before else start
     start -= plain[:start].endswith('"')
-    message = re.split(r'", ?"(?:stacktrace|stream)"', plain[start:])[0].replace("\t", " ")
+    message = re.split(r', ?"(?:stacktrace|stream)"', plain[start:])[0].replace("\t", " ")
     line = LeaseLine(kind, lease, message, text, number)
     own = _set_time(line, plain, klog, found.start())
     front = _OWN_START.split(plain[:own], maxsplit=1)[0]
