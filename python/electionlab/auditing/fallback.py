@@ -64,11 +64,13 @@ def _doubt(case: Incident, unheard: bool) -> str:
         return (
             f"The connections to {case.name} closed, but it is not known whether its process ended"
         )
-    if case.suspicions:
+    if case.suspicions and case.old:
         who = case.record.called(*case.suspicions)
         return f"{who} timed out on {case.name}, but it is not known at which end the fault was"
     if (words := case.last_words) and _own(case, "higher", words.at - 0.1, words.at + 0.1):
         return f"{case.name} stepped down on seeing a higher term, but it is not known why it rose"
+    if not case.old:
+        return "It is not known who led before, or why it stopped"
     return f"It is not known why {case.name} stopped leading"
 
 
@@ -144,7 +146,7 @@ def _deposed(case: Incident) -> Verdict | None:
         signs = log.all("silence link", max(case.since, higher.at - 60), higher.at)
         recent = {e.peer for e in signs if e.at > higher.at - 10 * case.timeout}
         signs = [e for e in signs if e.peer == higher.peer]
-        lasted = bool(signs) and signs[-1].at - signs[0].at > max(case.timeout, _BRIEF)
+        lasted = len(signs) > 1 and higher.at - signs[0].at > max(case.timeout, _BRIEF)
     else:
         # A member ignores vote requests only while it hears from its leader or leads itself.
         signs = log.all("asked", max(case.since, higher.at - 10 * case.timeout), higher.at)
@@ -227,7 +229,11 @@ def _unheard(case: Incident) -> list[LogEvent]:
     """
     record, end = case.record, _end(case)
     after = max(case.since, end - 2 * case.timeout - case.slack)
-    timeouts = [e for e in case.suspicions.values() if e.at > after]
+    timeouts = list(case.suspicions.values())
+    if case.old and case.form is HASHICORP:  # a follower names its leader in only one timeout
+        timeouts = timeouts or record.unattributed.all("timeout", after, case.elected, case.old)
+    # A member that never had a leader times out too, but it names none.
+    timeouts = [e for e in timeouts if e.at > after and (e.peer or case.form is ZOOKEEPER)]
     if record.all("start", after, case.elected) and not case.own.first("start", after):
         return []
     if _hasty(case) or any(case.stall(member, "fsync pause", end) for member in case.others):

@@ -107,9 +107,14 @@ class Incident:
 
         Unlike `exit`, it proves nothing about the time before it.
         """
-        found = self.exit or self._exit()
-        near = found and self.onset - 10 * self.timeout < found.at < self.elected + self.slack
-        return found if self.exit or near else None
+        after, before = self.onset - 10 * self.timeout, self.elected + self.slack
+        if (found := self.exit or self._exit()) and (self.exit or after < found.at < before):
+            return found
+        # These lines remain at level WARN, and need no author because only a leader writes them.
+        kinds = "no_quorum deposed" + " higher" * (self.form is HASHICORP)
+        after = max(after, self.since - 1e-6)
+        logs = (self.own, self.record.unattributed)
+        return next((words for log in logs if (words := log.first(kinds, after, before))), None)
 
     def unanswered(self) -> bool:
         """Whether the old leader said that it stepped down for lack of a majority."""
