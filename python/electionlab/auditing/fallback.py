@@ -143,10 +143,12 @@ def _deposed(case: Incident) -> Verdict | None:
     log = case.record.log(higher.member) if higher.member else case.record.unattributed
     if case.form is HASHICORP:
         # The leader's complaints must be about a minority, and must have gone on for a while.
-        signs = log.all("silence link", max(case.since, higher.at - 60), higher.at)
+        signs = log.all("silence link", max(case.since - 1e-6, higher.at - 60), higher.at)
         recent = {e.peer for e in signs if e.at > higher.at - 10 * case.timeout}
         signs = [e for e in signs if e.peer == higher.peer]
         lasted = len(signs) > 1 and higher.at - signs[0].at > max(case.timeout, _BRIEF)
+        # A member that took entries again before its term rose did not bring that term with it.
+        lasted = lasted and not log.all("reached", signs[-1].at, higher.at - 0.02, higher.peer)
     else:
         # A member ignores vote requests only while it hears from its leader or leads itself.
         signs = log.all("asked", max(case.since, higher.at - 10 * case.timeout), higher.at)

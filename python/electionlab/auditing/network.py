@@ -355,6 +355,8 @@ def _sided_with_old(case: Incident, member: str) -> bool:
 
 def was_left_out(case: Incident) -> bool:
     """Whether the old leader was out of contact with the winner during the election."""
+    if not case.new:
+        return False
     # With hashicorp/raft, the winner logs both the election and the first contact. Both times come
     # from one clock, so no margin for clock errors is needed.
     slack = 0.05 if case.form is HASHICORP else case.slack

@@ -26,7 +26,7 @@ def sync(at: float, took: str) -> str:
 
 def ignored(at: float, member: str, peer: str) -> str:
     log = "[logterm: 7, index: 9]"
-    why = "lease is not expired (remaining ticks: 9)"
+    why = f"lease is not expired (remaining ticks: {10 - round(10 * at) % 10})"
     return etcd(at, f"{member} {log} ignored MsgVote from {peer} {log} at term 7: {why}")
 
 
