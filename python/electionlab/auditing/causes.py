@@ -189,6 +189,8 @@ def _process_ended(case: Incident) -> Verdict | None:
         return None  # It logged its own loss, which at level WARN is not followed by a new role.
     signs = [case.witnessed, bool(closed), restart is not None and restart.at < case.until]
     hung_up = case.form is not ETCD or any("EOF" in event.detail for event in closed)
+    if not (case.new or restart or refusal):
+        return None  # without a successor, the logs may just end while a link is down
     if sum(signs) < 2 and not (closed and refusal and hung_up):
         return None
     if (
@@ -331,7 +333,9 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     if not case.exit:
         return None
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
-    late = min(woke.at, case.left) > case.deadline()
+    # The deadline runs from an election, or from the timeouts of a majority.
+    dated = bool(case.new) or 2 * len(case.suspicions) >= case.record.size
+    late = dated and min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
         # A running hashicorp/raft leader logs a silent follower after about one lease timeout. The
         # line states the length of the silence, unless it exceeds three lease timeouts. So the
@@ -376,7 +380,7 @@ def _missed_deadline(case: Incident) -> Verdict | None:
         f"{case.name} was paused or starved of CPU: it missed the "
         "deadline by which a running leader steps down"
     )
-    if case.left > case.elected:
+    if case.new and case.left > case.elected:
         text += f", and woke {seconds(case.left - case.elected)} after the election"
     return Verdict("paused", text, [case.first_suspicion, case.exit])
 

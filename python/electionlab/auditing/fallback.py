@@ -247,7 +247,7 @@ def _unheard(case: Incident) -> list[LogEvent]:
             return early
         if words.at > case.elected + case.slack and case.new not in ("", case.old):
             return [case.won]
-    if case.new == case.old or _in_touch(case, after):
+    if (case.old and case.new == case.old) or _in_touch(case, after):
         return []
     # A candidate that cannot reach a majority, or one with a far higher term, points elsewhere.
     failing = {e.peer for e in record.all("link", end, case.elected) if e.member != case.old}
@@ -263,6 +263,10 @@ def _unheard(case: Incident) -> list[LogEvent]:
 def _in_touch(case: Incident, after: float) -> bool:
     """Whether another member logged a message from the old leader around the election."""
     lines = case.record.all("asked answer heard", after, case.elected, case.old)
+    if not case.old:
+        # The old leader has no name here, so it may be any sender that did not time out itself.
+        senders = {line.peer for line in lines} | set(case.suspicions)
+        return len(senders - {""}) >= max(case.record.size, 3)
     until = case.elected + 0.2 * case.timeout
     lines += case.record.all("reached backs_up", case.elected - 1e-6, until, case.old)
     return any(line.member != case.old for line in lines)

@@ -109,6 +109,8 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
         return None
+    if not (woke or case.new):
+        return None  # its log may just end here
     if min(woke.at if woke else case.elected, case.elected) > deadline:
         if woke and woke.at < case.elected + 3 * timeout:
             return woke
