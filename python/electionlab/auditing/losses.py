@@ -90,7 +90,10 @@ def _own(record: ClusterLog, member: str, log: EventIndex) -> Iterator[Loss]:
         kind = event.kind
         if kind in leads:
             if kind == "won" or (not leading and event.at > left + 0.1):
-                leading, term, since = True, event.term, event.at
+                leading, term = True, event.term
+                # Any other line of a leader may come long after its election.
+                role = event if kind in ("won", "leader") else log.last("follower", since, event.at)
+                since = role.at if role else since
             continue
         if kind in LEADS[form].split() or (kind == "higher" and form is ETCD):
             continue
@@ -264,7 +267,8 @@ def end_of(record: ClusterLog, loss: Loss, limit: float, timeout: float) -> LogE
         if event.kind in ("won", "leader", "acquires") and event.member:
             serves = record.log(event.member).first("leader", event.at, event.at + _NEAR)
             return dataclasses.replace(serves or event, kind="won", term=event.term)
-        if event.kind == "follows" and event.peer not in ("", loss.leader):
+        # A line that states the term is either a listed election or a follower's return.
+        if event.kind == "follows" and event.peer not in ("", loss.leader) and not event.term:
             return event
         if event.kind in ("timeout", "retry", "candidate"):
             last = event.at

@@ -38,7 +38,9 @@ def leaderless_at_end(record: ClusterLog, lost: float | None, timeout: float) ->
     campaigns: dict[str, list[LogEvent]] = {}
     for member, log in record.logs.items():
         settled = log.last(_SETTLES[record.form], since)
-        if rounds := log.all(_CAMPAIGNS, settled.at if settled else since):
+        rounds = log.all(_CAMPAIGNS, settled.at if settled else since)
+        # If the others follow a leader after this member's log ends, that log was merely cut off.
+        if rounds and not record.all("follows", log.events[-1].at):
             campaigns[member] = rounds
     if not campaigns:
         return None

@@ -42,9 +42,11 @@ def plot_changes(
     for place, change in enumerate(changes):
         end = (change.at.timestamp() - began) * 1e3
         start = end - (change.without_leader_ms or 0)
-        ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
         if change.without_leader_ms is None:
-            ax.axvline(end, ymax=0.85, color=_RED, linestyle="--", linewidth=1)
+            lanes = (-0.45, max(ax.get_ylim()))
+            ax.plot((end, end), lanes, color=_RED, linestyle="--", linewidth=1, scaley=False)
+        else:
+            ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
         if len(changes) <= _MAX_LABELS:
             ax.text(
                 (start + end) / 2, -0.65 - 0.35 * (place % rows), change.cause, color=_RED,

@@ -223,6 +223,6 @@ def _had_a_past(record: ClusterLog, first: LogEvent) -> bool:
         return True  # An epoch is used up only when a majority has joined a leader.
     # The entries in an etcd member's log carry the term of the leader that wrote them.
     if written := [int(n) for event in before for n in _LOG_TERM.findall(event.text)]:
-        return max(written) > 1
+        return any(1 < term < first.term for term in written)
     new = any(event.kind == "candidate" and 0 < event.term <= 2 for event in before)
     return not new and first.term > _YOUNG

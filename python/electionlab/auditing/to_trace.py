@@ -62,6 +62,8 @@ class Views:
 
         An example is a crash, which the member's own log does not show.
         """
+        for joins in self.record.log(member).all("joins"):
+            yield LogEvent("follower", joins.at)
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if any(start.member == member for start in verdict.restarts):
@@ -79,10 +81,10 @@ class Views:
                 if verdict.cause == "paused":
                     yield LogEvent("follower", failed + 1e-6)
                     yield from (LogEvent("pause", failed), LogEvent("resume", case.left - 1e-6))
-                elif verdict.cause in ("killed", "stopped") or case.exited("start"):
+                elif verdict.cause in ("killed", "stopped") or case.exited("start died"):
                     yield LogEvent("crash", failed)
                 elif not case.exit:
-                    yield LogEvent("follower", failed)
+                    yield LogEvent("follower", min(failed, case.loss.at) if case.loss else failed)
             elif verdict.cause == "quorum" and any(
                 e and (e.member, e.kind) == (member, "start") and e.at > failed
                 for e in verdict.evidence
