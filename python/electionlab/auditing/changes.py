@@ -132,6 +132,11 @@ class Leaderless:
     certain: bool
 
     @property
+    def who(self) -> str:
+        """The members as text, such as "server 1 and server 2"."""
+        return " and ".join("server " * name.isdecimal() + name for name in self.members)
+
+    @property
     def length(self) -> str:
         """The time from `since` to `until` as text, such as "20.5 s"."""
         return seconds((self.until - self.since).total_seconds())

@@ -210,7 +210,7 @@ def _is_proven(record: ClusterLog, terms: Sequence[Term], seen: Loss, near: floa
         if record.form is ETCD and log.last("higher", line.at - 0.1, line.at):
             return True
         after = log.first("pre_vote won follower follows start", line.at, line.at + near)
-        if after and after.kind in ("pre_vote", "won"):
+        if (after and after.kind in ("pre_vote", "won")) or _is_replaced(record, line, near):
             return True
         if record.form is HASHICORP and log.all("timeout", line.at - near, line.at, line.peer):
             continue  # It keeps timing out on a leader that it then follows again.
@@ -222,6 +222,19 @@ def _is_proven(record: ClusterLog, terms: Sequence[Term], seen: Loss, near: floa
         if 2 * len(doubters | {e.peer for e in asked if e.peer}) > record.size:
             return True
     return False
+
+
+def _is_replaced(record: ClusterLog, line: LogEvent, near: float) -> bool:
+    """Whether a member that gave up on its leader next names another, or finds its port closed."""
+    log, end = record.log(line.member), line.at + near
+    if not line.peer:
+        return False
+    named = [event.peer for event in log.all("follower follows", line.at, end) if event.peer]
+    if named and record.form is HASHICORP:
+        return named[0] != line.peer and named[0] in record.members
+    # A member that is refused by several others may be behind a firewall itself.
+    errors = log.all("link", line.at - near / 4, line.at + near / 4)
+    return {e.peer for e in errors} == {line.peer} and "refused" in errors[-1].detail
 
 
 def _explained_by(case: Incident, losses: Sequence[Loss], near: float) -> Iterator[Loss]:

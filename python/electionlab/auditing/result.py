@@ -108,6 +108,8 @@ class Audit:
                 parts.append("the logs end without naming a successor")
         elif self.doubt == NOTHING_READ:
             parts.append(f"NOTHING TO JUDGE: {self.doubt}")
+        elif self.doubt and search and not parts:
+            parts.append(f"no leader for {search.who} when the logs end; others may have one")
         elif self.doubt and not parts:
             parts.append(f"cannot tell whether the leader changed: {self.doubt}")
         return f"{self.system}: {'; '.join(parts) or 'no leader changes in these logs'}"

@@ -300,8 +300,7 @@ def _about_gaps(record: ClusterLog) -> Iterator[str]:
 
 def _about_end(search: Leaderless | None) -> Iterator[str]:
     if search:
-        who = " and ".join("server " * name.isdecimal() + name for name in search.members)
-        text = f"When the logs end, {who} still had no leader, since {iso(search.since)}."
+        text = f"When the logs end, {search.who} still had no leader, since {iso(search.since)}."
         if not search.certain:
             text += " This proves no outage, as later lines or other logs may show a leader."
         yield text

@@ -88,8 +88,10 @@ def test_one_followers_timeout_is_neither_a_loss_nor_calm(tmp_path: Path) -> Non
     line = "[WARN]  raft: heartbeat timeout reached, starting election: last-leader-id=b"
     audit = audit_of(log((0, line), runs(0, 9)), tmp_path)
     assert not audit.changes
-    assert audit.doubt in audit.headline
     assert audit.doubt
+    refused = (0.1, REFUSED.format("b", "connection refused"))
+    (change,) = audit_of(log((0, line), runs(0, 9), refused), tmp_path).changes
+    assert change.from_ == "b"
 
 
 def test_a_zookeeper_election_without_an_epoch_has_a_winner(tmp_path: Path) -> None:
