@@ -7,6 +7,7 @@ a majority that gave up on it. One follower's timeout proves nothing, as its own
 
 from __future__ import annotations
 
+import bisect
 import dataclasses
 import itertools
 import math
@@ -28,6 +29,8 @@ LEADS = {
 _ENDS = "follower start stop died disk_error removed resigns deposed"
 #: Lines about one loss are at most this many seconds apart, or four timeouts if that is longer.
 _NEAR = 10.0
+#: A leader that was paused may log its loss this many seconds after its followers do.
+_LATE = 60.0
 
 
 @dataclasses.dataclass
@@ -60,23 +63,38 @@ def losses_in(
     """Returns the losses that none of the ``listed`` elections accounts for, oldest first."""
     near = max(_NEAR, 4 * timeout)
     found = [loss for m, log in record.logs.items() for loss in _own(record, m, log)]
+    found.sort(key=time_of)
     for loss in _own(record, "", record.unattributed):
-        if not any(abs(other.at - loss.at) < near for other in found):
-            found.append(loss)
+        if not _between(found, loss.at - near, loss.at + near):
+            bisect.insort(found, loss, key=time_of)
+    by_term = {(loss.leader, loss.term): loss for loss in found if loss.term}
     for seen in _suspected(record, near):
-        if same := next((loss for loss in found if _is_same(loss, seen, near)), None):
+        close = _between(found, seen.at - near, seen.at + near + _LATE)
+        same = by_term.get((seen.leader, seen.term))
+        if same := same or next((loss for loss in close if _is_same(loss, seen, near)), None):
             same.leader, same.term = same.leader or seen.leader, same.term or seen.term
             same.lines = sorted([*same.lines, *seen.lines], key=time_of)
         elif _is_proven(record, terms, seen, near):
-            found.append(seen)
-    found.sort(key=lambda loss: loss.at)
-    explained = {id(loss) for case in listed for loss in _explained_by(case, found, near)}
+            bisect.insort(found, seen, key=time_of)
+    found.sort(key=time_of)
+    ended = {(case.old, case.term) for case in listed if case.old and case.term}
+    explained = {id(loss) for loss in found if (loss.leader, loss.term) in ended}
+    for case in listed:
+        # The old leader may log its loss long after the election, but not after many more.
+        start = bisect.bisect(found, case.since - near - case.slack, key=time_of)
+        stop = bisect.bisect(found, case.elected + near + case.slack, key=time_of) + 50
+        explained |= set(map(id, _explained_by(case, found[start:stop], near)))
     for before, loss in itertools.pairwise(found):
         # At level WARN, a report of a higher term may come from a member that led long ago.
         bare = [line.kind for line in loss.lines] == ["higher"] and loss.since == -math.inf
         if bare and loss.at < before.at + near:
             explained.add(id(loss))
     return [loss for loss in found if id(loss) not in explained]
+
+
+def _between(losses: list[Loss], after: float, before: float) -> list[Loss]:
+    start, stop = (bisect.bisect(losses, at, key=time_of) for at in (after, before))
+    return losses[start:stop]
 
 
 def _own(record: ClusterLog, member: str, log: EventIndex) -> Iterator[Loss]:
@@ -190,7 +208,7 @@ def _follows_again(log: EventIndex, timeout: LogEvent) -> bool:
 def _is_same(loss: Loss, seen: Loss, near: float) -> bool:
     if loss.leader and seen.leader:
         # A leader that was paused logs its loss when it wakes up.
-        late = loss.own and loss.since < seen.at < loss.at < seen.at + 60
+        late = loss.own and loss.since < seen.at < loss.at < seen.at + _LATE
         close = late or abs(seen.at - loss.at) < near
         return loss.leader == seen.leader and (close or 0 < loss.term == seen.term)
     return abs(seen.at - loss.at) < near
