@@ -39,7 +39,7 @@ def _judge_long_outage(answer: int) -> Judgement:
     if answer not in terms:
         raise ValueError(f"no outage ended in term {answer}, only in the terms {terms}")
     change = found.changes[terms.index(answer)]
-    if change is max(found.changes, key=lambda each: each.without_leader_ms):
+    if change is max(found.changes, key=lambda each: each.without_leader_ms or 0):
         return right("the cluster had to wait until a majority was running again.")
     assert found.crash_failover_ms is not None
     low, high = found.crash_failover_ms
