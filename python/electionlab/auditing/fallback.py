@@ -234,8 +234,12 @@ def _unheard(case: Incident) -> list[LogEvent]:
     timeouts = list(case.suspicions.values())
     if case.old and case.form is HASHICORP:  # a follower names its leader in only one timeout
         timeouts = timeouts or record.unattributed.all("timeout", after, case.elected, case.old)
-    # A member that never had a leader times out too, but it names none.
+    # Leave out members that never had a leader, and those that went back to this one.
     timeouts = [e for e in timeouts if e.at > after and (e.peer or case.form is ZOOKEEPER)]
+    timeouts = [
+        e for e in timeouts
+        if not (case.old and record.log(e.member).all("follower", e.at, case.elected, case.old))
+    ]  # fmt: skip
     if record.all("start", after, case.elected) and not case.own.first("start", after):
         return []
     if _hasty(case) or any(case.stall(member, "fsync pause", end) for member in case.others):
@@ -257,6 +261,7 @@ def _unheard(case: Incident) -> list[LogEvent]:
     ):
         return []
     next_term = case.new and case.won.term == case.term + 1 and not case.unanswered()
+    next_term = next_term and any(e.at > case.elected - 4 * case.timeout for e in timeouts)
     return timeouts if next_term or 2 * len(timeouts) >= record.size else []
 
 
