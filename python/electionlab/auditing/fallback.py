@@ -123,7 +123,7 @@ def returned(case: Incident) -> Verdict | None:
         rounds = [e for e in rounds if not e.detail and higher.detail.endswith("Resp")]
     if not rounds or rounds[-1].at - rounds[0].at < max(0.9 * case.timeout, _BRIEF):
         return None
-    if network.late_senders(case) - {higher.peer}:
+    if rounds[-1].at < higher.at - 3 * case.timeout or network.late_senders(case) - {higher.peer}:
         return None
     return _disrupted(case, higher, rounds[0])
 

@@ -109,12 +109,12 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
         return None
-    if not (woke or case.new):
-        return None  # its log may just end here
     if min(woke.at if woke else case.elected, case.elected) > deadline:
         if woke and woke.at < case.elected + 3 * timeout:
             return woke
-        return case.won if case.form is HASHICORP and log.events[-1].at > case.left else None
+        # Silence counts only up to an election, because without one the log may just lack lines.
+        quiet = case.new and case.form is HASHICORP and log.events[-1].at > case.left
+        return case.won if quiet else None
     return None
 
 
