@@ -480,6 +480,8 @@ def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -
         # This member's timeout may be too short. It is at most 200 ms, and the leader's heartbeat
         # interval is unknown and may be 100 ms (the default).
         return False
+    if rounds and not case.new and rounds[-1].at < case.left - 3 * case.timeout:
+        return False  # that campaign was an earlier one
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False
     return bool(rounds and case.covered(member)) or (case.form is ETCD and case.has_all_logs())

@@ -12,6 +12,7 @@ import re
 
 from electionlab.auditing import network
 from electionlab.auditing.incident import CLOSED, Incident, Verdict
+from electionlab.auditing.settings import settings_at
 from electionlab.auditing.timeline import seconds, time_of
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
@@ -125,6 +126,8 @@ def returned(case: Incident) -> Verdict | None:
         return None
     if rounds[-1].at < higher.at - 3 * case.timeout or network.late_senders(case) - {higher.peer}:
         return None
+    if case.record.has_gap(higher.peer, rounds[0].at, rounds[-1].at):
+        return None
     return _disrupted(case, higher, rounds[0])
 
 
@@ -187,8 +190,11 @@ def _disrupted(case: Incident, higher: LogEvent, away: LogEvent | None) -> Verdi
 
 
 def _hasty(case: Incident) -> bool:
-    """Whether a member timed out in such quick succession that its timeout may be too short."""
-    for log in case.record.logs.values():
+    """Whether a member's timeout may be too short, by its settings or by how often it fired."""
+    for member, log in case.record.logs.items():
+        own = settings_at(case.record, case.settings, member, case.elected)
+        if own.timeout <= 2 * case.settings.heartbeat:
+            return True
         times = [e.at for e in log.all("timeout retry", _end(case) - 2, case.elected + case.slack)]
         if any(third - first < _BRIEF for first, third in zip(times, times[2:], strict=False)):
             return True
