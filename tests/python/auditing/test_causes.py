@@ -119,6 +119,7 @@ def test_the_late_requests_of_a_returning_member_do_not_make_the_network_slow(
     a = [*wins(1, 7), ignored(13.3, "a", "c"), ignored(13.8, "a", "c")]
     a += [*higher(13.8, "a", "MsgAppResp", "c", 10), *wins(14.9, 11)]
     c = [*votes(1, "c", 6, 7), *runs(10, "c", 8), *runs(11.5, "c", 9), *runs(13, "c", 10)]
+    c.insert(6, etcd(10, "raft.node: c lost leader a at term 8"))
     files = {"a": a, "b": votes(1, "b", 6, 7) + votes(14.9, "b", 7, 11)}
     change = audit_of(files | {"c": c + votes(14.9, "c", 10, 11)}, tmp_path).changes[-1]
     assert (change.from_, change.to, change.cause) == ("a", "a", "disrupted")
