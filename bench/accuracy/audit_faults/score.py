@@ -41,6 +41,10 @@ CONTAINS = {
     "unreachable": (
         "kill", "stop", "pause", "disk", "isolate", "cut_outgoing", "cut_incoming", "jitter",
     ),
+    "no_majority": (
+        "pause", "disk", "isolate", "cut_outgoing", "cut_incoming", "jitter", "kill_majority",
+        "pause_majority",
+    ),
 }  # fmt: skip
 #: The coarse causes that are the best that a system's complete logs allow.
 BEST_POSSIBLE: dict[str, tuple[str, ...]] = {"etcd": (), "hashicorp": (), "zookeeper": ("exited",)}

@@ -33,6 +33,7 @@ CAUSES = {
     "timeout": "Heartbeats arrived, but the timeout is too short for them.",
     "exited": "The leader's process ended. The logs do not show whether it was killed or stopped.",
     "unreachable": "The others stopped hearing from the leader. The logs do not show why.",
+    "no_majority": "No majority answered the leader. The logs do not show whose fault that was.",
     "unknown": "The logs cannot tell.",
 }
 #: Matches the Java exceptions that mean that a file could not be written.

@@ -34,6 +34,8 @@ def best_effort(case: Incident, need: str, doubt: str = "") -> Verdict:
     cause, evidence = "unknown", [*case.closed()[:1], case.first_suspicion, case.last_words]
     if signs := _unheard(case):
         cause, evidence = "unreachable", [*evidence, *signs]
+    elif case.unanswered():
+        cause = "no_majority"
     text = doubt or _doubt(case, bool(signs))
     return with_stall(case, Verdict(cause, f"{text}; {need} would settle it", evidence))
 

@@ -194,6 +194,8 @@ def _losses(lines: list[LeaseLine], timeless: set[LeaseLine]) -> list[_Loss]:
             last.exit = last.exit or (line if last.end.kind == "expired" else None)
         else:
             lease = line.lease or _only_lease(began, errors, line.at)
+            if last and _is_cut_copy(line, last.end):
+                continue
             held = began[lease].at if lease in began else -math.inf
             own = [e for e in errors if e.at >= held and _same(e.lease, lease)]
             since = line.at - _window(own)
@@ -204,6 +206,11 @@ def _losses(lines: list[LeaseLine], timeless: set[LeaseLine]) -> list[_Loss]:
                 loss.exit = losses.pop().end
             losses.append(last := loss)
     return losses
+
+
+def _is_cut_copy(line: LeaseLine, whole: LeaseLine) -> bool:
+    """Whether a line repeats the start of another, as the cut end of a pasted excerpt may."""
+    return line.at == whole.at and whole.text.startswith(line.text)
 
 
 def _only_lease(began: dict[str, LeaseLine], errors: Sequence[LeaseLine], at: float) -> str:

@@ -19,13 +19,14 @@ WHERE_TO_LOOK = {
     "isolated": "the network, firewalls, proxies",
     "oneway": "firewall rules, asymmetric routes",
     "unreachable": "the old leader's own log, then its host and its network",
+    "no_majority": "the followers' logs, then the network between them and the old leader",
     "quorum": "the members that the entry names",
     "disrupted": "the link of the member that deposed the leader, and whether PreVote is on",
     "timeout": "round trips, and the timeout that `electionlab advise` recommends for them",
     "unknown": "the logs or metrics that the entry asks for",
 }
 #: The causes whose fault does not lie with the old leader.
-_ELSEWHERE = ("quorum", "disrupted", "timeout", "unknown")
+_ELSEWHERE = ("no_majority", "quorum", "disrupted", "timeout", "unknown")
 
 
 def next_steps(

@@ -108,7 +108,11 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
     if form is HASHICORP:
         # Only the leader is sure to log a change, and it does so even at level WARN.
         heartbeats = (e for e in record.all("link") if "equestVote" not in e.text)
-        if record.all(f"{leads} reached") or any(heartbeats):
+        if leading := [*record.all(f"{leads} reached"), *heartbeats]:
+            last = max(leading, key=lambda event: event.at)
+            ends = record.all("stop died", last.at - 1e-6)
+            if any(end.member in (last.member, "") or not last.member for end in ends):
+                return "the member that wrote a leader's lines was stopped"
             return ""
         return "no line is from the leader"
     if record.all(_AT_INFO) or any(_INFO.search(event.text) for event in record.all("*")):

@@ -46,7 +46,8 @@ def audit(
     Reads the logs of etcd, Consul, Nomad, Vault or ZooKeeper, also gzipped, rotated, or as printed
     by journalctl, docker and kubectl. Pass the logs of all members if you can, and above all that
     of the old leader. The cause is one of killed, stopped, paused, disk, transferred, isolated,
-    oneway, quorum, disrupted, timeout, the coarser exited and unreachable, and unknown.
+    oneway, quorum, disrupted, timeout, the coarser exited, unreachable and no_majority, and
+    unknown.
 
     Also reads the logs of Kubernetes controllers ("leaderelection lost"), alone or with etcd's.
 

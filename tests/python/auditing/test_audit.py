@@ -52,6 +52,7 @@ LOOK_ALIKE = {
 VAGUE = {
     "exited": {"killed", "stopped"},
     "unreachable": {"killed", "stopped", "exited", "paused", "disk", "isolated", "oneway"},
+    "no_majority": {"paused", "disk", "isolated", "oneway", "quorum", "timeout"},
     "unknown": set(CAUSES),
 }
 

@@ -56,7 +56,11 @@ STEPS_DOWN = [
 
 @pytest.mark.parametrize(
     ("ended", "took", "cause", "shown"),
-    [(28.5, "1.6s", "disk", True), (24, "1.6s", "unknown", True), (2, "1.6s", "unknown", False)],
+    [
+        (28.5, "1.6s", "disk", True),
+        (24, "1.6s", "no_majority", True),
+        (2, "1.6s", "no_majority", False),
+    ],
 )
 def test_a_slow_sync_is_the_cause_only_just_before_stepping_down(
     ended: float, took: str, cause: str, shown: bool, tmp_path: Path
@@ -196,3 +200,10 @@ def test_stalled_followers_are_blamed_for_their_disks_if_they_say_so(tmp_path: P
     change = audit_of(files, tmp_path).changes[-1]
     assert change.cause == "quorum"
     assert "disk" in change.sentence
+
+
+@pytest.mark.parametrize("stopped", [False, True])
+def test_a_stop_after_a_leaders_lines_is_not_calm(stopped: bool, tmp_path: Path) -> None:
+    lines = [raft(1, 'pipelining replication: peer="{Voter b b:1}"')]
+    lines += ["2030-01-02T03:10:09.000Z [INFO]  nomad: shutting down server"] * stopped
+    assert bool(audit_of({"a": lines}, tmp_path).doubt) == stopped

@@ -253,3 +253,10 @@ def test_impossible_times_do_no_harm(audit: Auditor, head: str) -> None:
     result = audit(log=f"{head} failed to renew lease a/b: timed out\n")
     assert [loss.at for loss in result.lease_losses] == [None]
     assert str(result)
+
+
+@pytest.mark.parametrize(("second", "losses"), [("ns/backup-con", 1), ("ns/backup: timed out", 2)])
+def test_a_cut_copy_of_a_line_is_no_second_loss(audit: Auditor, second: str, losses: int) -> None:
+    names = ("ns/backup-controller: timed out", second)
+    text = "".join(klog(0, f"failed to renew lease {name}") for name in names)
+    assert len(audit(a=text).lease_losses) == losses
