@@ -43,7 +43,7 @@ CONTAINS = {
     ),
     "no_majority": (
         "pause", "disk", "isolate", "cut_outgoing", "cut_incoming", "jitter", "kill_majority",
-        "pause_majority",
+        "pause_majority", "short_timeout",
     ),
 }  # fmt: skip
 #: The coarse causes that are the best that a system's complete logs allow.
