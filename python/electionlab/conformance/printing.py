@@ -9,15 +9,15 @@ from __future__ import annotations
 import bisect
 import collections
 import dataclasses
+import itertools
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError
 
-#: To bound the time, the search for killed servers looks at only so many events before a cluster,
-#: and at so many instances of each server.
-_LOOK_BACK, _INSTANCES = 5000, 200
+#: To bound the time, the search for killed servers looks at only so many events before a cluster.
+_LOOK_BACK = 5000
 
 
 class Flaw(NamedTuple):
@@ -115,43 +115,25 @@ def _half_changes(case: _Case) -> Flaw | None:
 
 
 def _killed_servers(case: _Case) -> Flaw | None:
-    """Finds lines that continue the terms of a server's killed instance, and that nobody answers.
+    """Finds all lines that may come from an instance that the tester has killed.
 
-    A killed instance is cut off from the network. It can only keep its role, or run for election in
-    one term after another.
+    A restarted server begins in the state of its killed instance, so a line that also fits the
+    living instance is no less suspect.
     """
     if not case.record.tested:
         return None
     events, everything = case.cluster.events, case.record.events
-    instances = _Instances()
     first_event = bisect.bisect_left(everything, events[0].line, key=lambda e: e.line)
-    for e in everything[max(0, first_event - _LOOK_BACK) : first_event]:
-        instances.see(e)
-    answered = set(filter(None, map(_grants, events)))
-    prints_candidates = any(e.role == "candidate" for e in events)
-    next_term = _next_terms(events)
-    suspects, highest = set(), 0
-    for e in events:
-        term, own = e.term, instances.alive.get(e.server, (0, None))
-        if term and not e.message and e.kind != "restart":
-            if e.role == "candidate":
-                alone = (e.server, term) not in answered
-                leaps = alone and term > highest + 1
-                misfit = leaps or (alone and next_term[e] < term) or term <= own[0]
-                killed = instances.may_run(e.server, term, leaps)
-                if alone and instances.restarted.get(e.server) == term - 1:
-                    # Nothing tells the two instances apart, because both may run in this term.
-                    instances.restarted[e.server], misfit = term, True
-            else:
-                ran = own == (term, "candidate") if prints_candidates else own != (term, "follower")
-                unelected = e.role == "leader" and not ran
-                misfit = unelected or term > highest + 1 or next_term[e] < term or term < own[0]
-                killed = instances.may_stay(e.server, term, e.role)
-            if killed and misfit and own != (term, e.role or own[1]):
-                suspects.add(e)
-                continue
-        instances.see(e)
-        highest = max(highest, term or 0)
+    seen = everything[max(0, first_event - _LOOK_BACK) : first_event] + events
+    seen += [e for e in case.record.leftovers if seen[0].line < e.line < events[-1].line]
+    seen.sort(key=lambda e: e.line)
+    servers: dict[str, _Instances] = collections.defaultdict(_Instances)
+    for reset, group in itertools.groupby(seen, lambda e: e.kind == "reset"):
+        if reset:
+            for instances in servers.values():
+                instances.end_test()
+        else:
+            suspects = _suspects(list(group), servers).intersection(events)
     if not suspects:
         return None
     involved = [e for e in suspects if e.line in (case.broken.line, case.broken.earlier)]
@@ -160,51 +142,152 @@ def _killed_servers(case: _Case) -> Flaw | None:
         f"line {first.line} seems to come from an instance of server {first.server} that the "
         "tester has killed, so print nothing once rf.killed() is true"
     )
-    return Flaw(cause, [e for e in events if e not in suspects])
+    # Without the suspect lines, a repeated commit index would look like a new commit.
+    commits: dict[str, int | None] = {}
+    kept = []
+    for e in events:
+        if e in suspects and e.commit is not None:
+            commits[e.server] = e.commit
+        if e not in suspects and (e.commit is None or e.commit != commits.get(e.server)):
+            kept.append(e)
+    return Flaw(cause, kept, "events")
+
+
+def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[RaftEvent]:
+    """Follows the instances through one cluster, and returns the lines that fit a killed one.
+
+    A killed instance is cut off from the network. It can only repeat its state, or run for election
+    in one term after another without an answer.
+    """
+    runs = collections.Counter((e.server, e.term) for e in events if e.role == "candidate")
+    answered = set(filter(None, map(_grants, events)))
+    leads = collections.Counter((e.server, e.term) for e in events if e.role == "leader")
+    repeats_roles = any(count > 1 for count in leads.values())
+    next_term = _next_terms(events)
+    suspects: set[RaftEvent] = set()
+    highest = 0
+    for e in events:
+        s, term, election = servers[e.server], e.term or 0, (e.server, e.term)
+        if e.kind == "restart":
+            suspects.update(s.restart(e))
+        elif term:
+            ran = e.role == "candidate" or (not e.role and (election in runs or not runs))
+            # If an election has an answer and only one candidate line, the living instance ran.
+            unanswered = election not in answered or runs[election] > 1
+            alone = ran and unanswered and not e.message and e.vote in (None, e.server)
+            leaps = term > highest + 1
+            misfit = e.role == "candidate" and (leaps or next_term[e] < term)
+            wins = s.wins(e) and (election in answered or not repeats_roles)
+            if (s.may_stay(e, leaps) and not wins) or (alone and s.may_run(e, misfit)):
+                suspects.add(e)
+            else:
+                s.see(e, alone)
+            if not ((leaps or misfit) and e in suspects):
+                highest = max(highest, term)
+    return suspects
 
 
 class _Instances:
-    """The (term, role) of each server's living instance, and those of its killed ones."""
+    """The states in which one server's living instance and its killed ones may be."""
 
     def __init__(self) -> None:
-        self.alive: dict[str, tuple[int, str | None]] = {}
-        self._killed: dict[str, collections.deque[tuple[int, str | None]]]
-        self._killed = collections.defaultdict(lambda: collections.deque(maxlen=_INSTANCES))
-        #: For each server that restarted in this cluster, the term of its killed instance.
-        self.restarted: dict[str, int] = {}
-        self._reached = 0  # the highest term of the previous cluster
+        self._shown = _State()
+        #: A suspect line may be the living instance's after all, so it has several possible states.
+        self._living: set[_State] = set()
+        #: Its latest lines, as far as it may have printed them after a kill.
+        self._last_lines: list[RaftEvent] = []
+        self._killed: dict[int, set[_State]] = collections.defaultdict(set)
+        #: The killed instances that died or may have printed in this test.
+        self._recent: set[_State] = set()
+        #: The same for the test before. All others have probably ended.
+        self._before: set[_State] = set()
 
-    def see(self, e: RaftEvent) -> None:
-        if e.kind == "reset" and self.alive:
-            self._reached = max(term for term, _ in self.alive.values())
-            for server, state in self.alive.items():
-                self._killed[server].append(state)
-            self.alive = {}
-        if e.kind == "reset":
-            self.restarted = {}
-        if e.kind == "restart" and e.server in self.alive:
-            self.restarted[e.server] = self.alive[e.server][0]
-            self._killed[e.server].append(self.alive.pop(e.server))
-        if e.term:
-            term, role = self.alive.get(e.server, (0, None))
-            self.alive[e.server] = e.term, e.role or (role if term == e.term else None)
+    def see(self, e: RaftEvent, alone: bool) -> None:
+        """Takes a line of the living instance. ``alone`` says that it needed no other server."""
+        self._shown = self._shown.after(e)
+        if alone:
+            self._last_lines.append(e)
+        else:
+            self._living, self._last_lines = set(), []
+        self._living.add(self._shown)
 
-    def may_stay(self, server: str, term: int, role: str | None) -> bool:
-        """Whether a killed instance was last seen in this term and role."""
-        return any(term == old and role in (None, was) for old, was in self._killed[server])
+    def restart(self, e: RaftEvent) -> list[RaftEvent]:
+        """Returns the lines that may lie between the kill, which is not printed, and this start.
 
-    def may_run(self, server: str, term: int, leaps: bool) -> bool:
-        """Whether a killed instance may run in this term, which is then remembered for it.
-
-        If the term ``leaps`` beyond those of the living cluster, any older instance may.
+        What the instance stored in that time is lost.
         """
-        killed = self._killed[server]
-        if (term, "candidate") in killed:
-            return True
-        if any(old < term and (leaps or term <= max(old, self._reached) + 1) for old, _ in killed):
-            killed.append((term, "candidate"))
-            return True
-        return False
+        for state in self._living:
+            self._remember(state)
+        self._shown = self._shown.after(e)
+        self._living = {self._shown, *(state.after(e) for state in self._living)}
+        lines, self._last_lines = self._last_lines, []
+        return lines
+
+    def end_test(self) -> None:
+        """Kills the living instance."""
+        for state in self._living:
+            self._remember(state)
+        self._before = self._recent
+        self._shown, self._living, self._last_lines, self._recent = _State(), set(), [], set()
+
+    def wins(self, e: RaftEvent) -> bool:
+        """Whether the line shows a leader of the term in which the living instance runs."""
+        return e.role == "leader" and self._shown[:2] == (e.term, "candidate")
+
+    def may_stay(self, e: RaftEvent, leaps: bool) -> bool:
+        """Whether the line may repeat the state of a killed instance.
+
+        If its term ``leaps`` beyond those of the living cluster, even a long silent one counts.
+        """
+        states = [old for old in self._in(e.term or 0, leaps) if old.allows(e)]
+        if e.message or not states:
+            return False
+        self._recent.update(states)
+        self._living.add(self._shown.after(e))
+        return True
+
+    def may_run(self, e: RaftEvent, misfit: bool) -> bool:
+        """Whether a killed instance may run in the line's term.
+
+        If the term is a ``misfit`` among those of the living cluster, any older instance may.
+        """
+        term = e.term or 0
+        follows = any(old.role != "leader" for old in self._in(term - 1, False))
+        if not follows and not (misfit and any(old < term for old in self._killed)):
+            return False
+        self._remember(state := _State(term, "candidate", e.server))
+        self._living.add(state)
+        return True
+
+    def _in(self, term: int, silent: bool) -> list[_State]:
+        states = self._killed.get(term, ())
+        return [old for old in states if silent or old in self._recent or old in self._before]
+
+    def _remember(self, state: _State) -> None:
+        self._killed[state.term].add(state)
+        self._recent.add(state)
+
+
+class _State(NamedTuple):
+    """What an instance has shown in its latest term. ``last`` is the index of its last entry."""
+
+    term: int = 0
+    role: str | None = None
+    vote: str | None = None
+    last: int = 0
+
+    def after(self, e: RaftEvent) -> _State:
+        old = self if e.term in (None, self.term) else _State(e.term or 0)
+        vote = grant[0] if (grant := _grants(e)) else e.vote or old.vote
+        return _State(old.term, e.role or old.role, vote, old.last if e.last is None else e.last)
+
+    def allows(self, e: RaftEvent) -> bool:
+        """Whether an instance that stays in this state may print a line of the same term."""
+        return (
+            e.role in (None, self.role or "follower")
+            and (e.vote is None or self.vote in (None, e.vote))
+            and (e.last is None or e.last >= self.last)
+        )
 
 
 def _next_terms(events: list[RaftEvent]) -> dict[RaftEvent, int]:

@@ -203,6 +203,7 @@ class Record:
         passing: The lines that show a role only in passing: it comes from the pattern's group
             ``role``, and the server's next line does not repeat it.
         tested: Whether a text log has lines of the tester of MIT 6.5840, or of ``go test``.
+        leftovers: The events of killed servers between two tests, which are not among ``events``.
     """
 
     format: str
@@ -223,6 +224,7 @@ class Record:
     sized_by_starts: bool = False
     passing: set[int] = dataclasses.field(default_factory=set)
     tested: bool = False
+    leftovers: list[RaftEvent] = dataclasses.field(default_factory=list)
 
     def clusters(self) -> list[Record]:
         """Returns one record for each cluster, with its own voters and without "reset" events."""

@@ -71,7 +71,9 @@ def test_the_rules_that_were_not_checked_depend_on_what_the_log_shows(judge: Any
     "line",
     [
         "S1 leader", "S1 leader for term 1", "S1 grant term=1", "S1 I am the leader now",
-        "S1 apply index=1", "glued1 X S1 leader term=1",
+        "S1 apply index=1", "glued1 X S1 leader term=1", "S1 becomeLeader term=1",
+        "S1 wins election for term 1", "S1 state=Leader term=1", "S1 [leader] term=1",
+        "S2 grant term=1 to=1 granted=false",
     ],
 )  # fmt: skip
 def test_a_line_that_may_hide_a_violation_prevents_valid(judge: Any, line: str) -> None:

@@ -39,7 +39,9 @@ _PIECE = re.compile(r'"[^"]*"|[][(){}]|(?<!\S)(\w+)=')
 _PLAIN_ANYWHERE = re.compile(rf"\b(?:{'|'.join(WORDS)}) (?:term|index|to|from)=")
 _WINS = re.compile(
     r"(?:bec[oa]m|convert|chang|switch|turn)\w* (?:\w+ ){0,3}leader\b"
-    r"|(?:->|\bis|\bam) ?(?:now |the |new )*leader\b|\bwon\b|\belected\b",
+    r"|(?:->|\bis|\bam) ?(?:now |the |new )*leader\b|\bwon\b|\belected\b"
+    r"|\bbec[oa]me_?leader|\bwins (?:the )?election|^now (?:the )?leader\b|^\[?leader[](]"
+    r"|^(?:state|role) ?[:=] ?leader\b",
     re.IGNORECASE,
 )
 _DENIES = re.compile(
@@ -47,6 +49,7 @@ _DENIES = re.compile(
     r"|\b(?:try|want|wait|step|S\b)",
     re.IGNORECASE,
 )
+_REFUSES = re.compile(r"\b(?:ok|success|\w*granted)=false\b", re.IGNORECASE)
 _COUNT = re.compile(r"([0-9]{1,9})(?:/[0-9]+)?")
 _SERVERS = re.compile(r"[\[({]?[\w., -]+[])}]?")
 _WHOLE = re.compile(r"-1|[0-9]{1,19}")
@@ -166,6 +169,9 @@ class _Reader:
         flaw = ""
         if self._may_be_event(what[:_LONGEST_LINE]):
             for word, more in self._readings(what):
+                if word in ("grant", "granted", "accept") and _REFUSES.search(what[:_LONGEST_LINE]):
+                    flaw = f"is read as {word!r}, but seems to report a refusal"
+                    break
                 fields = _groups(head) | more
                 if word == "granted" and "term" not in fields:
                     # The vote is of the candidate's current term, if the voter has said so.
@@ -235,8 +241,8 @@ class _Reader:
                 "'008258 VOTE S1 ...')"
             )
         record.servers = in_order(self._names.union(*(c.servers for c in record.clusters())))
-        record.tested = self.clusters.tested
-        for e in self.clusters.leftovers:
+        record.tested, record.leftovers = self.clusters.tested, self.clusters.leftovers
+        for e in record.leftovers:
             record.unread.add(e.line, self._texts[e.line], "comes from a killed server", e.kind)
         if self._doubts:
             line, flaw = min(self._doubts.items())
