@@ -1,5 +1,7 @@
 """The client's errors."""
 
+NEEDS_KAZOO = 'ZooKeeperElection needs kazoo: pip install "electionlab[real]"'
+
 
 class ElectionError(Exception):
     """The base class of the client's errors."""

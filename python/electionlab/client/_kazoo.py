@@ -22,13 +22,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from kazoo import exceptions
-from kazoo.client import KazooClient
-from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
-from kazoo.protocol.states import KazooState, KeeperState
-from kazoo.security import CREATOR_ALL_ACL
-
 from electionlab.client._errors import (
+    NEEDS_KAZOO,
     ClosedError,
     HandshakeError,
     KeyGoneError,
@@ -37,6 +32,15 @@ from electionlab.client._errors import (
 )
 from electionlab.client._service import Entry, Leader, Service
 from electionlab.client._settings import Endpoint, Settings, abort, open_socket, unavailable
+
+try:
+    from kazoo import exceptions
+    from kazoo.client import KazooClient
+    from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
+    from kazoo.protocol.states import KazooState, KeeperState
+    from kazoo.security import CREATOR_ALL_ACL
+except ModuleNotFoundError as missing:
+    raise ModuleNotFoundError(NEEDS_KAZOO, name="kazoo") from missing
 
 _ENTRY_NAME = re.compile("[0-9a-f]{32}")
 #: The start of a server's first message: its length, the protocol's version, and the session

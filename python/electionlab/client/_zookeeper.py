@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from electionlab.client._election import Callback, Election
+from electionlab.client._errors import NEEDS_KAZOO
 from electionlab.client._service import Service
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ class ZooKeeperElection(Election):
             connect_timeout_s=connect_timeout_s,
         )
         if importlib.util.find_spec("kazoo") is None:
-            raise ImportError('ZooKeeperElection needs kazoo: pip install "electionlab[real]"')
+            raise ModuleNotFoundError(NEEDS_KAZOO, name="kazoo")
         if sasl_options is not None:
             given = sasl_options if isinstance(sasl_options, Mapping) else {}
             has_login = all(isinstance(given.get(key), str) for key in ("username", "password"))
