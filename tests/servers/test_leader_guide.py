@@ -116,6 +116,15 @@ def test_the_service_hands_over_after_a_deletion_ctrl_c_and_kill(etcd: str, tmp_
         terminals.leader(after=third)
 
 
+def test_the_command_deletes_the_oldest_key_even_if_its_name_comes_last(etcd: str) -> None:
+    # Without an explicit order, etcd applies the limit before it sorts.
+    environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd}
+    script = [f"etcdctl put {PATH}/{name} ''" for name in "cab"]
+    script += [block("etcdctl del"), f"etcdctl get --prefix {PATH} --keys-only"]
+    output = subprocess.check_output(["sh", "-ec", "\n".join(script)], env=environment, text=True)
+    assert re.findall(f"{PATH}/(.)", output) == ["a", "b"]
+
+
 def test_the_service_hands_over_after_a_pause_and_a_crash(etcd: str, tmp_path: Path) -> None:
     code = block("signal.signal", etcd).replace("ttl_s=10", "ttl_s=1")
     with three_terminals(tmp_path, code) as terminals:
