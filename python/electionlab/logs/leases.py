@@ -24,7 +24,7 @@ import datetime
 import math
 import re
 
-from electionlab.logs.lines import COLOUR, ZONE_STEP, first_time, utc
+from electionlab.logs.lines import COLOUR, ZONE_STEP, first_time, outline, utc
 
 #: Of the errors between two other lines, the first `_KEPT` and the last `_KEPT` are kept.
 _KEPT = 200
@@ -115,12 +115,14 @@ class LeaseLog:
         self._held: collections.deque[LeaseLine] = collections.deque(maxlen=_KEPT)
         self._head = self._tail = b""
 
-    def read(self, block: bytes, number: int) -> None:
-        """Reads a block of whole lines, the first of which has this number."""
+    def read(self, block: bytes, outlined: bytes, number: int) -> None:
+        """Reads a block of whole lines, given with its `outline` and its first line's number."""
         self._head = self._head or block[:_NEARBY]
         self._tail = (self._tail + block[-_NEARBY:])[-_NEARBY:]
         found = set()
         for keyword in _KEYWORDS:
+            if outline(keyword) not in outlined:
+                continue
             end = 0
             while (at := block.find(keyword, end)) >= 0:
                 end = block.find(b"\n", at) % (len(block) + 1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import functools
+import io
 import json
 import math
 import re
@@ -83,6 +84,15 @@ class Line:
         if self.fields is None:
             self.fields = {key: a or b for key, a, b in _FIELD.findall(self.message)}
         return next((str(self.fields[key]) for key in names.split() if self.fields.get(key)), "")
+
+
+def outline(text: bytes) -> bytes:
+    """Returns the distinct lines of a text without their hexadecimal digits, in any order.
+
+    A keyword can be in a text only if its outline is in the text's outline. Most lines of a log
+    differ only in times, numbers and ids, so the outline is short and much faster to search.
+    """
+    return b"".join(set(io.BytesIO(text.translate(None, b"0123456789abcdef"))))
 
 
 def first_time(text: str) -> float:

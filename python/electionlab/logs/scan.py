@@ -19,7 +19,7 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.exports import without_csv
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.leases import LeaseLog
-from electionlab.logs.lines import duration, first_time, flaw
+from electionlab.logs.lines import duration, first_time, flaw, outline
 
 #: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
 #: `KEPT` of them. It starts counting again when the server starts or the leader changes.
@@ -82,9 +82,10 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
                 for form in FORMATS:
                     if form not in scanners and any(mark in block for mark in form.markers):
                         scanners[form] = _Scanner(form, name)
+            outlined = outline(block)
             for scanner in scanners.values():
-                scanner.read(block, lines)
-            log.leases.read(block, lines)
+                scanner.read(block, outlined, lines)
+            log.leases.read(block, outlined, lines)
             lines += block.count(b"\n")
     except UntrustedFileError as error:
         log.damage = str(error)
@@ -119,10 +120,10 @@ class _Scanner:
         self.unread: dict[int, str] = {}
         self.repeated, self._last_dropped = 0, 0
 
-    def read(self, block: bytes, first_line: int) -> None:
+    def read(self, block: bytes, outlined: bytes, first_line: int) -> None:
         if year := _YEAR.search(block, 0, 100_000):
             self._year = int(year[1])
-        for hit in self._hits(block, first_line):
+        for hit in self._hits(block, outlined, first_line):
             word = hit[1]
             new_leader = word in self._winning or (
                 word in self._naming_leader and self._is_news(hit)
@@ -138,8 +139,8 @@ class _Scanner:
                 held = self._held[word]
                 if len(held) == KEPT:
                     self._drop(held[0][0])
-                if len(held) == KEPT and word in self._stalls:
-                    self._keep_if_longest(held[0])
+                    if word in self._stalls:
+                        self._keep_if_longest(held[0])
                 held.append(hit)
 
     def finish(self) -> list[LogEvent]:
@@ -152,10 +153,12 @@ class _Scanner:
             events.sort(key=lambda event: -event.line)
         return events
 
-    def _hits(self, block: bytes, number: int) -> Iterator[_Hit]:
+    def _hits(self, block: bytes, outlined: bytes, number: int) -> Iterator[_Hit]:
         found = []
         for word in self._form.rules:
             needle, end = word.encode(), 0
+            if outline(needle) not in outlined:
+                continue
             while (at := block.find(needle, end)) >= 0:
                 end = block.find(b"\n", at)
                 found.append((block.rfind(b"\n", 0, at) + 1, end, word))
