@@ -6,18 +6,15 @@ would be without that flaw. A violation that then goes away proves nothing about
 
 from __future__ import annotations
 
-import bisect
 import collections
 import dataclasses
+import functools
 import itertools
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError
-
-#: To bound the time, the search for killed servers looks at only so many events before a cluster.
-_LOOK_BACK = 5000
 
 
 class Flaw(NamedTuple):
@@ -40,24 +37,30 @@ class _Case(NamedTuple):
     record: Record
     cluster: Record
     broken: BrokenRuleError
+    earlier: _EarlierTests
 
 
-def flaws(
-    record: Record, cluster: Record, broken: BrokenRuleError, guess_restarts: bool
-) -> Iterator[Flaw]:
-    """Yields the flaws of which one cluster of a text log shows signs.
+class FlawFinder:
+    """Finds the flaws of a text log. Its clusters must be passed in their order.
 
     ``guess_restarts`` is false if the user has said whether restarts may be missing.
     """
-    finders: list[Callable[[_Case], Flaw | None]] = [
-        _early_lines,
-        _half_changes,
-        _killed_servers,
-        _spaced_values,
-    ]
-    for find in [*finders, _unprinted_restarts] if guess_restarts else finders:
-        if flaw := find(_Case(record, cluster, broken)):
-            yield flaw
+
+    def __init__(self, record: Record, guess_restarts: bool) -> None:
+        self._record, self._earlier = record, _EarlierTests(record)
+        self._finders: list[Callable[[_Case], Flaw | None]] = [
+            _early_lines,
+            _half_changes,
+            _killed_servers,
+            _spaced_values,
+            *([_unprinted_restarts] if guess_restarts else []),
+        ]
+
+    def flaws(self, cluster: Record, broken: BrokenRuleError) -> Iterator[Flaw]:
+        """Yields the flaws of which one cluster shows signs."""
+        for find in self._finders:
+            if flaw := find(_Case(self._record, cluster, broken, self._earlier)):
+                yield flaw
 
 
 def _grants(e: RaftEvent) -> tuple[str, int] | None:
@@ -122,18 +125,10 @@ def _killed_servers(case: _Case) -> Flaw | None:
     """
     if not case.record.tested:
         return None
-    events, everything = case.cluster.events, case.record.events
-    first_event = bisect.bisect_left(everything, events[0].line, key=lambda e: e.line)
-    seen = everything[max(0, first_event - _LOOK_BACK) : first_event] + events
-    seen += [e for e in case.record.leftovers if seen[0].line < e.line < events[-1].line]
-    seen.sort(key=lambda e: e.line)
-    servers: dict[str, _Instances] = collections.defaultdict(_Instances)
-    for reset, group in itertools.groupby(seen, lambda e: e.kind == "reset"):
-        if reset:
-            for instances in servers.values():
-                instances.end_test()
-        else:
-            suspects = _suspects(list(group), servers).intersection(events)
+    events = case.cluster.events
+    servers, leftovers = case.earlier.before(events[0].line)
+    seen = sorted([*leftovers, *events], key=lambda e: e.line)
+    suspects = _suspects(seen, servers).intersection(events)
     if not suspects:
         return None
     involved = [e for e in suspects if e.line in (case.broken.line, case.broken.earlier)]
@@ -151,6 +146,29 @@ def _killed_servers(case: _Case) -> Flaw | None:
         if e not in suspects and (e.commit is None or e.commit != commits.get(e.server)):
             kept.append(e)
     return Flaw(cause, kept, "events")
+
+
+class _EarlierTests:
+    """Collects the killed instances of one test after another, and reads each test only once."""
+
+    def __init__(self, record: Record) -> None:
+        self._record = record
+        self._servers: dict[str, _Instances] = collections.defaultdict(_Instances)
+
+    @functools.cached_property
+    def _ahead(self) -> collections.deque[list[RaftEvent]]:
+        lines = sorted(self._record.events + self._record.leftovers, key=lambda e: e.line)
+        groups = itertools.groupby(lines, lambda e: e.kind == "reset")
+        return collections.deque(list(test) for reset, test in groups if not reset)
+
+    def before(self, line: int) -> tuple[dict[str, _Instances], list[RaftEvent]]:
+        """Returns each server's instances before the line's test, and that test's leftovers."""
+        while self._ahead[0][-1].line < line:
+            _suspects(self._ahead.popleft(), self._servers)
+            self._servers.update({name: s.after_test() for name, s in self._servers.items()})
+        copies = {name: s.after_test() for name, s in self._servers.items()}
+        leftovers = set(self._record.leftovers).intersection(self._ahead[0])
+        return collections.defaultdict(_Instances, copies), list(leftovers)
 
 
 def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[RaftEvent]:
@@ -178,7 +196,7 @@ def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[Ra
             leaps = term > highest + 1
             misfit = e.role == "candidate" and (leaps or next_term[e] < term)
             wins = s.wins(e) and (election in answered or not repeats_roles)
-            if (s.may_stay(e, leaps) and not wins) or (alone and s.may_run(e, misfit)):
+            if (s.may_stay(e) and not wins) or (alone and s.may_run(e, misfit)):
                 suspects.add(e)
             else:
                 s.see(e, alone)
@@ -196,11 +214,8 @@ class _Instances:
         self._living: set[_State] = set()
         #: Its latest lines, as far as it may have printed them after a kill.
         self._last_lines: list[RaftEvent] = []
-        self._killed: dict[int, set[_State]] = collections.defaultdict(set)
-        #: The killed instances that died or may have printed in this test.
-        self._recent: set[_State] = set()
-        #: The same for the test before. All others have probably ended.
-        self._before: set[_State] = set()
+        #: The killed instances by term. One may print again after any time of silence.
+        self._killed: dict[int, frozenset[_State]] = {}
 
     def see(self, e: RaftEvent, alone: bool) -> None:
         """Takes a line of the living instance. ``alone`` says that it needed no other server."""
@@ -223,26 +238,22 @@ class _Instances:
         lines, self._last_lines = self._last_lines, []
         return lines
 
-    def end_test(self) -> None:
-        """Kills the living instance."""
+    def after_test(self) -> _Instances:
+        """Returns a copy in which the living instance is killed too."""
+        copy = _Instances()
+        copy._killed = dict(self._killed)
         for state in self._living:
-            self._remember(state)
-        self._before = self._recent
-        self._shown, self._living, self._last_lines, self._recent = _State(), set(), [], set()
+            copy._remember(state)
+        return copy
 
     def wins(self, e: RaftEvent) -> bool:
         """Whether the line shows a leader of the term in which the living instance runs."""
         return e.role == "leader" and self._shown[:2] == (e.term, "candidate")
 
-    def may_stay(self, e: RaftEvent, leaps: bool) -> bool:
-        """Whether the line may repeat the state of a killed instance.
-
-        If its term ``leaps`` beyond those of the living cluster, even a long silent one counts.
-        """
-        states = [old for old in self._in(e.term or 0, leaps) if old.allows(e)]
-        if e.message or not states:
+    def may_stay(self, e: RaftEvent) -> bool:
+        """Whether the line may repeat the state of a killed instance."""
+        if e.message or not any(old.allows(e) for old in self._killed.get(e.term or 0, ())):
             return False
-        self._recent.update(states)
         self._living.add(self._shown.after(e))
         return True
 
@@ -252,20 +263,15 @@ class _Instances:
         If the term is a ``misfit`` among those of the living cluster, any older instance may.
         """
         term = e.term or 0
-        follows = any(old.role != "leader" for old in self._in(term - 1, False))
+        follows = any(old.role != "leader" for old in self._killed.get(term - 1, ()))
         if not follows and not (misfit and any(old < term for old in self._killed)):
             return False
         self._remember(state := _State(term, "candidate", e.server))
         self._living.add(state)
         return True
 
-    def _in(self, term: int, silent: bool) -> list[_State]:
-        states = self._killed.get(term, ())
-        return [old for old in states if silent or old in self._recent or old in self._before]
-
     def _remember(self, state: _State) -> None:
-        self._killed[state.term].add(state)
-        self._recent.add(state)
+        self._killed[state.term] = self._killed.get(state.term, frozenset()) | {state}
 
 
 class _State(NamedTuple):

@@ -322,7 +322,7 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
 
 def _search(record: Record, missing: str, guess_restarts: bool) -> _Finding:
     budget, explanation = StepLimit(len(record.events)), []
-    excused = None
+    excused, finder = None, printing.FlawFinder(record, guess_restarts)
     try:
         for cluster in record.clusters():
             try:
@@ -330,7 +330,7 @@ def _search(record: Record, missing: str, guess_restarts: bool) -> _Finding:
             except BrokenRuleError as broken:
                 found = _Finding(missing, broken)
                 if record.format == "text":
-                    found = _without_flaws(record, cluster, found, guess_restarts)
+                    found = _without_flaws(finder, cluster, found)
                 if not found.doubt:
                     return found
                 excused = excused or found
@@ -340,9 +340,7 @@ def _search(record: Record, missing: str, guess_restarts: bool) -> _Finding:
     return excused or _Finding(missing, explanation=tuple(explanation))
 
 
-def _without_flaws(
-    record: Record, cluster: Record, found: _Finding, guess_restarts: bool
-) -> _Finding:
+def _without_flaws(finder: printing.FlawFinder, cluster: Record, found: _Finding) -> _Finding:
     """Judges a refused cluster again, without each flaw of the printing that it shows signs of.
 
     Returns a violation that no flaw explains. If there is none, returns the first violation with
@@ -350,7 +348,7 @@ def _without_flaws(
     """
     first, causes = found, []
     while refusal := found.broken:
-        for flaw in printing.flaws(record, cluster, refusal, guess_restarts):
+        for flaw in finder.flaws(cluster, refusal):
             if flaw.cause in causes:
                 continue
             cured = dataclasses.replace(cluster, events=flaw.events)

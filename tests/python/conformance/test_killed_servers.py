@@ -130,6 +130,22 @@ def test_a_raft_that_forgets_its_term_is_still_refused(tmp_path: Path, style: st
     assert len(missed) <= len(results) // 3, f"seeds {missed}"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("ghost", ["S1 candidate term=3", "S1 follower term=2"])
+def test_a_killed_instance_may_print_again_after_a_long_silence(tmp_path: Path, ghost: str) -> None:
+    def test(term: int, *more: str) -> list[str]:
+        lines = ["S0 start", "S1 start", "S2 start", f"S0 candidate term={term}"]
+        lines += [f"S1 grant term={term} to=0", f"S0 leader term={term}", *more]
+        return [*(f"1 RAFT {line}" for line in lines), "  ... Passed --"]
+
+    def verdict(first_term: int) -> str:
+        silent = test(7, *["S0 leader term=7"] * 5100)
+        (tmp_path / "log").write_text("\n".join(test(first_term) + silent + test(5, ghost)))
+        return el.conform(tmp_path / "log").verdict
+
+    assert (verdict(2), verdict(7)) == ("unknown", "invalid")
+
+
 @pytest.mark.parametrize(
     ("before", "after", "rule"),
     [
