@@ -73,7 +73,12 @@ def test_the_rules_that_were_not_checked_depend_on_what_the_log_shows(judge: Any
         "S1 leader", "S1 leader for term 1", "S1 grant term=1", "S1 I am the leader now",
         "S1 apply index=1", "glued1 X S1 leader term=1", "S1 becomeLeader term=1",
         "S1 wins election for term 1", "S1 state=Leader term=1", "S1 [leader] term=1",
-        "S2 grant term=1 to=1 granted=false",
+        "S2 grant term=1 to=1 granted=false", "S1 new leader for term 1", "S1 leads term 1",
+        "S1 takes over", "S1 got a majority of the votes", "S1 S1 became leader, no more waiting",
+        "S1 won term 1 with the votes of S1 and S2", "S1 assuming leadership in T1",
+        "S1 candidate => LEADER", "S1 new leader: 1", "S0 is the new leader of term 2",
+        "node 2 became leader in term 1", "S1 new leader for term 1; S1 leader term=2",
+        "S1 new leader, sending heartbeats",
     ],
 )  # fmt: skip
 def test_a_line_that_may_hide_a_violation_prevents_valid(judge: Any, line: str) -> None:
@@ -87,6 +92,29 @@ def test_harmless_lines_do_not_prevent_valid(judge: Any) -> None:
     pattern = r"line = \d+ X S(?P<server>\d) (?P<what>.*)" "\nignore = commit index is"
     result = judge(election(1, 0, 1), "S0 commit index is old", pattern=pattern)
     assert (result.verdict, result.unread_lines) == ("valid", 0)
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "S1 heartbeat from leader", "S1 new leader S0 for term 1", "S1 the leader is 0",
+        "S1 S0 is the leader of term 1", "S1 leaderCommit=3 leaderId=0", "S1 leader=-1",
+        "S1 isLeader=false", "S1 needs a majority of the votes", "S1 won't vote again",
+        "S1 leader timed out", "S1 leader alive; S1 leader alive; S2 leader alive",
+        "S0 new leader for term 1", "S0 follower term=2; S0 won term 1",
+        "S1 new leader for term 2; S1 leader term=2", "node 0 became leader in term 1",
+        "S1 another server is the leader now", "S1 heartbeat from the new leader of term 1",
+    ],
+)  # fmt: skip
+def test_talk_about_a_leader_that_was_read_does_not_prevent_valid(judge: Any, lines: str) -> None:
+    assert judge(election(1, 0, 2), lines).verdict == "valid"
+
+
+@pytest.mark.parametrize("value", ["5", "{a 1}"])
+def test_punctuation_after_a_value_is_not_part_of_it(judge: Any, value: str) -> None:
+    lines = election(1, 0, 2), f"S0 apply value={value}, index=1", f"S1 apply index=1 value={value}"
+    assert judge(*lines).verdict == "valid"
+    assert judge(*lines, "S2 apply index=1 value=5.1,").rule == "state_machine_safety"
 
 
 def test_a_log_without_a_leader_is_unknown_unless_it_proves_a_violation(judge: Any) -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 from electionlab._util import untrusted
 from electionlab._util.validation import no_such
 from electionlab.conformance.readers import tester
+from electionlab.conformance.readers.victories import Shown, Victories
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.conformance.unread import wording_of
 from electionlab.logs.lines import COLOUR
@@ -23,6 +24,7 @@ WORDS = {
     "grant": ("term", "to"), "granted": ("term", "from"), "stored": ("term",),
     "accept": ("from", "leader_term"), "commit": ("index",), "apply": ("index", "value"),
 }  # fmt: skip
+_NEEDED = {word: frozenset(names) for word, names in WORDS.items()}
 _NUMBERS = ("term", "leader_term", "index", "last_index", "last_term", "tally")
 FIELDS = ("time", "server", "what", "role", "to", "from", "vote", "votes", "value", *_NUMBERS)
 _OWN_FIELDS = frozenset(FIELDS[3:])
@@ -35,25 +37,14 @@ _ROLES = {
 }  # fmt: skip
 _PLAIN = re.compile(rf"({'|'.join(WORDS)})(?:$|[:,]? +(?=\w+=))", re.IGNORECASE | re.ASCII)
 _SIMPLE_PAIRS = re.compile(r"(?:\w+=[-\w]+(?: |$))*")
+_OWN_PAIR = re.compile(rf"(?:^| )({'|'.join(FIELDS[3:])})=(\S+)")
 _PIECE = re.compile(r'"[^"]*"|[][(){}]|(?<!\S)(\w+)=')
 _PLAIN_ANYWHERE = re.compile(rf"\b(?:{'|'.join(WORDS)}) (?:term|index|to|from)=")
-_WINS = re.compile(
-    r"(?:bec[oa]m|convert|chang|switch|turn)\w* (?:\w+ ){0,3}leader\b"
-    r"|(?:->|\bis|\bam) ?(?:now |the |new )*leader\b|\bwon\b|\belected\b"
-    r"|\bbec[oa]me_?leader|\bwins (?:the )?election|^now (?:the )?leader\b|^\[?leader[](]"
-    r"|^(?:state|role) ?[:=] ?leader\b",
-    re.IGNORECASE,
-)
-_DENIES = re.compile(
-    r"\b(?:not|no|never|cannot|false|if|whether|from leader|to follower)\b|n't|\?"
-    r"|\b(?:try|want|wait|step|S\b)",
-    re.IGNORECASE,
-)
-_REFUSES = re.compile(r"\b(?:ok|success|\w*granted)=false\b", re.IGNORECASE)
+_REFUSES = re.compile(r"=false\b(?:(?<=\bok=false)|(?<=\bsuccess=false)|(?<=granted=false))", re.I)
 _COUNT = re.compile(r"([0-9]{1,9})(?:/[0-9]+)?")
 _SERVERS = re.compile(r"[\[({]?[\w., -]+[])}]?")
 _WHOLE = re.compile(r"-1|[0-9]{1,19}")
-_NUMBER = re.compile(r"[0-9]{1,30}(\.[0-9]+)?")
+_NUMBER = re.compile(r"[0-9]{1,30}(?:\.[0-9]+)?")
 _CLOCK = re.compile(r"([0-9]{1,2}):([0-9]{2}):([0-9]{2}(?:[.,][0-9]+)?)")
 _NO_VOTE = ("-1", "none", "null", "nil", "<nil>")
 #: A pattern sees only so many characters of a line, because a regular expression can be slow.
@@ -116,7 +107,7 @@ def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Recor
             reader.add(line, text)
         if mark:
             reader.clusters.mark(line, mark)
-            reader.shown.clear()
+            reader.forget()
     return reader.finish(servers)
 
 
@@ -129,24 +120,26 @@ class _Reader:
         self.clusters = tester.Clusters()
         self._record = Record("text", self.clusters.events, [], "events", replayable=False)
         self._names: set[str] = set()
-        #: The term and the role that each server showed last.
-        self.shown: dict[str, tuple[int | None, str | None]] = {}
+        self.shown: Shown = {}
         #: The lines that seem to be events but were not read, each with the reason.
         self._doubts: dict[int, str] = {}
-        #: For each server, a line that seems to announce its victory. Programs often print that in
-        #: two ways, so the doubt ends if the server's next role is leader.
-        self._victories: dict[str, int] = {}
+        self._victories = Victories()
         self._texts: dict[int, str] = {}
         #: The line of each server's latest event.
         self._latest: dict[str, int] = {}
         #: The term in which each (voter, candidate) last granted a vote.
         self._grants: dict[tuple[str, str], int] = {}
 
+    def forget(self) -> None:
+        """Forgets the servers' states, because a new cluster may begin."""
+        self.shown.clear()
+        self._victories.end_cluster()
+
     def add(self, line: int, text: str) -> None:
         word, found = _first_match(self._heads, text[:_LONGEST_LINE])
         if word == "reset":
             self.clusters.reset(line)
-            self.shown.clear()
+            self.forget()
         elif found and found["server"]:
             what = found["what"] or ""
             if found.end("what") == _LONGEST_LINE:
@@ -154,9 +147,11 @@ class _Reader:
             self._add_what(line, text, found, what)
         elif not self._is_ignored(text):
             reason = "does not match the rule 'line'"
-            self._record.unread.add(line, text, reason)
+            self._record.unread.add(line, text, reason, wording := wording_of(text))
             if "=" in text and _PLAIN_ANYWHERE.search(text):
                 self._doubts[line] = f"seems to hold an event, but {reason}"
+            else:
+                self._victories.add_foreign(line, text, wording, self.shown)
 
     def _is_ignored(self, text: str) -> bool:
         return any(regex.match(text[:_LONGEST_LINE]) for regex in self._ignored)
@@ -178,23 +173,21 @@ class _Reader:
                     term = self._grants.get((_name(fields.get("from", "")), server))
                     if term and term == self.shown.get(server, (0, None))[0]:
                         fields["term"] = str(term)
-                lacking = [name for name in WORDS[word] if name not in fields]
-                if not lacking:
+                if fields.keys() >= _NEEDED[word]:
                     self._keep(_event(line, word, fields), text, word)
                     return
+                lacking = [name for name in WORDS[word] if name not in fields]
                 flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
         wording = wording_of(what)
-        misprint, wins = _suspicion(wording)
-        flaw = flaw or misprint
+        flaw = flaw or _misprint(wording)
         reason = flaw or "matches no phrase"
         if "term" in head.re.groupindex and (head["term"] or "").strip("0").isdecimal():
             reason += self._add_state(_event(line, "", _groups(head)), text)
         self._record.unread.add(line, text, reason, wording)
         if flaw:
             self._doubts[line] = flaw
-        elif wins and self.shown.get(server, (0, ""))[1] != "leader":
-            first = self._victories.setdefault(server, line)
-            self._doubts[first] = "seems to announce a leader, but matches no phrase"
+        else:
+            self._victories.add(line, server, what, wording, self.shown.get(server, (None,))[0])
 
     def _add_state(self, e: RaftEvent, text: str) -> str:
         """Keeps the term and the role of a line that is no event, and says what was read."""
@@ -206,8 +199,8 @@ class _Reader:
         return f", so only its {'term and role were' if e.role else 'term was'} read"
 
     def _readings(self, what: str) -> Iterator[tuple[str, dict[str, str]]]:
-        if plain := _PLAIN.match(what):
-            yield plain[1].lower(), _pairs(what[plain.end() :])
+        if plain := _plain(what):
+            yield plain
         start = what[:_LONGEST_LINE]
         for word, regex in self._phrases:
             if found := regex.match(start):
@@ -229,8 +222,8 @@ class _Reader:
         if e.kind == "restart" or e.term not in (None, term):
             term, role = e.term, None
         self.shown[e.server] = term, e.role or role
-        if e.role and (line := self._victories.pop(e.server, 0)) and e.role == "leader":
-            del self._doubts[line]
+        if e.role:
+            self._victories.see(e)
 
     def finish(self, servers: int | None) -> Record:
         record = self._record
@@ -244,6 +237,8 @@ class _Reader:
         record.tested, record.leftovers = self.clusters.tested, self.clusters.leftovers
         for e in record.leftovers:
             record.unread.add(e.line, self._texts[e.line], "comes from a killed server", e.kind)
+        for line in self._victories.unexplained():
+            self._doubts[line] = "seems to announce a leader, but matches no phrase"
         if self._doubts:
             line, flaw = min(self._doubts.items())
             record.unread.doubt = f"line {line} {flaw}"
@@ -287,13 +282,12 @@ def _any_of(regexes: list[re.Pattern[str]]) -> Callable[[str], object]:
 
 
 @functools.lru_cache(maxsize=4096)
-def _suspicion(wording: str) -> tuple[str, bool]:
-    """Returns how a line seems to be a misprinted event, and whether it announces a victory."""
+def _misprint(wording: str) -> str:
+    """Returns how a line seems to be a misprinted event, or "" if it does not."""
     first, _, rest = wording.lower().partition(" ")
-    flaw = ""
     if any(re.search(rf"\b{name}\b", rest) for name in WORDS.get(first, ())[:1]):
-        flaw = f"begins with {first!r}, but does not go on with field=value"
-    return flaw, bool(_WINS.search(wording)) and not _DENIES.search(wording)
+        return f"begins with {first!r}, but does not go on with field=value"
+    return ""
 
 
 def _first_match(rules: Pattern, text: str) -> tuple[str, re.Match[str] | None]:
@@ -307,11 +301,17 @@ def _groups(found: re.Match[str]) -> dict[str, str]:
     return {name: value for name, value in found.groupdict().items() if value}
 
 
+@functools.lru_cache(maxsize=64)  # all servers print the same few lines at about the same time
+def _plain(what: str) -> tuple[str, dict[str, str]] | None:
+    """Reads an event's word with its ``field=value`` pairs."""
+    found = _PLAIN.match(what)
+    return (found[1].lower(), _pairs(what[found.end() :])) if found else None
+
+
 def _pairs(text: str) -> dict[str, str]:
     """Reads ``field=value`` pairs. A value may have spaces, and any text in brackets or quotes."""
     if _SIMPLE_PAIRS.fullmatch(text):
-        pairs = (pair.partition("=") for pair in reversed(text.split()))
-        return {name: value for name, _, value in pairs if name in _OWN_FIELDS}
+        return dict(reversed(_OWN_PAIR.findall(text)))
     names, depth = [], 0
     for piece in _PIECE.finditer(text):
         if piece[0] in "([{":
@@ -340,20 +340,19 @@ def _name(text: str) -> str:
 
 def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     numbers = {}
-    for name, value in fields.items():
-        if name in _NUMBERS:
-            if not _WHOLE.fullmatch(value):
-                raise ValueError(f"line {line}: {name}={value!r}: must be a whole number")
-            # Some implementations use -1 for an empty log, so read -1 as 0.
-            numbers[name] = max(0, int(value))
-    e = RaftEvent(line, _name(fields["server"]), term=numbers.get("term"))
+    for name in _NUMBERS:
+        if name in fields:
+            if (number := _whole(fields[name])) is None:
+                raise ValueError(f"line {line}: {name}={fields[name]!r}: must be a whole number")
+            numbers[name] = number
+    time = _time(fields.get("time", ""))
+    e = RaftEvent(line, _name(fields["server"]), "state", time, numbers.get("term"))
     e.last, e.last_term = numbers.get("last_index"), numbers.get("last_term")
-    e.time = _time(fields.get("time", ""))
     if e.term and "role" in fields:
         e.role = _ROLES.get(fields["role"].lower().removeprefix("state"))
     if word in ("candidate", "leader"):
         e.tally = numbers.get("tally")
-        votes = fields.get("votes", "")
+    if word in ("candidate", "leader") and (votes := fields.get("votes")):
         if e.tally is None and (count := _COUNT.fullmatch(votes)):
             e.tally = int(count[1])
         elif _SERVERS.fullmatch(votes) and not re.search("true|false", votes):
@@ -362,29 +361,37 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
         e.vote = _name(vote)
     elif vote:
         e.vote = NOBODY
-    peer = _name(fields.get("to" if word == "grant" else "from", ""))
     # A starting server may print term 0 before it has read its real term from disk. So treat a line
     # with term 0 as a restart, and leave the term unknown.
     if word == "start" or (word in ("follower", "stored") and e.term == 0):
         e.kind, e.role, e.term = "restart", "follower", e.term or None
     elif word == "grant":
         e.kind, e.vote = "send", None
-        e.message = Message("VoteReply", e.server, peer, numbers["term"], True)
+        e.message = Message("VoteReply", e.server, _name(fields["to"]), numbers["term"], True)
     elif word == "granted":
         e.kind, e.term, e.role = "receive", None, None
-        e.message = Message("VoteReply", peer, e.server, numbers["term"], True)
+        e.message = Message("VoteReply", _name(fields["from"]), e.server, numbers["term"], True)
     elif word == "accept":
         e.kind = "receive"
-        e.message = Message("AppendEntries", peer, e.server, numbers["leader_term"], True)
+        leader = _name(fields["from"])
+        e.message = Message("AppendEntries", leader, e.server, numbers["leader_term"], True)
     elif word == "commit":
         e.commit = numbers["index"]
     elif word == "apply":
-        e.kind, e.detail = word, (numbers["index"], fields["value"])
+        # Punctuation at the end belongs to the sentence around the value.
+        value = fields["value"].rstrip(",;. ") or fields["value"]
+        e.kind, e.detail = word, (numbers["index"], value)
     elif word == "stored":
         e.kind = word
     elif word:
         e.role = word
     return e
+
+
+@functools.lru_cache(maxsize=256)
+def _whole(text: str) -> int | None:
+    # Some implementations use -1 for an empty log, so read -1 as 0.
+    return max(0, int(text)) if _WHOLE.fullmatch(text) else None
 
 
 def _time(text: str) -> float | None:
