@@ -176,7 +176,10 @@ class Quorums(NamedTuple):
 
     def agree(self, voters: Voters, servers: Set[str]) -> bool:
         """Whether ``servers`` are a majority (5.3), and of both halves if they are joint (6)."""
-        return all(self._enough(set(half), servers) for half in voters if half)
+        new, old = voters
+        return (not new or self._enough(set(new), servers)) and (
+            not old or self._enough(set(old), servers)
+        )
 
     def wins(self, server: str, voters: Voters, granted: Set[str]) -> bool:
         """Whether ``server`` wins with its own vote and those of ``granted`` (5.2)."""

@@ -110,6 +110,7 @@ class Schedule:
                 yield self._voted, Message("VoteReply", voter, e.server, e.term, True)
         if e.term and e.commit:
             yield self._committed, e.term, e.commit
+            yield self._replicated, e.term, e.commit, None
         campaign = self._timelines[e.server].campaigns.get(e.term or 0)
         if campaign and e.line in campaign.rises:
             yield self._replicated, e.term, *campaign.rises[e.line]
@@ -121,6 +122,7 @@ class Schedule:
             yield self._appended, m.term, (m.at or 0) + m.entries
         if m.commit:
             yield self._committed, m.term, m.commit
+            yield self._replicated, m.term, m.commit, None
         if m.kind == "VoteReply" and m.ok:
             yield self._began, m.term, (m.receiver,)
             yield (self._voted, m) if arrives else (self._compared_logs, e, m)
@@ -159,7 +161,8 @@ class Schedule:
 
     def _ready(self, gaps: Mapping[str, _Gap]) -> frozenset[str]:
         self._budget.spend(len(gaps))
-        return frozenset(server for server, gap in gaps.items() if self._reached(server, gap))
+        placed = self._placed
+        return frozenset([s for s, gap in gaps.items() if gap.possible and placed[s] >= gap.line])
 
     def _gap_in(self, server: str, term: int, line: int) -> _Gap:
         """Returns the first point, at or after ``line``, at which a server can be in ``term``."""
@@ -173,8 +176,11 @@ class Schedule:
         vote, line = self._facts.final[term].get(voter, (NOBODY, 0))
         if not spec.grants_after(vote, to):
             return _Gap(line, False)
-        shown = self._timelines[voter].votes.get(term, {}).items()
-        return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
+        line = 0
+        for shown, at in self._timelines[voter].votes.get(term, {}).items():
+            if shown != to and at > line:
+                line = at
+        return self._gap_in(voter, term, line)
 
     def _candidacy_gap(self, server: str, term: int) -> _Gap:
         # A server that restarts may have run for election at any time without leaving a record.
@@ -189,7 +195,10 @@ class Schedule:
             yield from self._wait(server, gap, "message_was_sent", f"the term {term}")
 
     def _began(self, term: int, candidates: tuple[str, ...]) -> _Wait:
-        if term > self._record.first_term:
+        # Most terms have a leader that has run already, which spares a look at all others.
+        leader = self._leader(term)
+        ran = leader in candidates and self._reached(leader, self._candidacy_gap(leader, term))
+        if term > self._record.first_term and not ran:
             gaps = {server: self._candidacy_gap(server, term) for server in candidates}
             for _, line in self._gather(gaps, bool):
                 rule, who = "terms_come_from_elections", "no server can"
@@ -298,6 +307,8 @@ class Schedule:
             broken = BrokenRuleError("leader_has_quorum", description, line).by(leader)
             broken.election = Election(term, (leader,), ready, wins)
             yield broken
+        if gaps.keys() <= recorded:
+            return
         ready = self._ready(gaps)
         known, spare = ready & recorded, sorted(ready - recorded)
         count = bisect.bisect(range(len(spare)), False, key=lambda n: wins(known.union(spare[:n])))
@@ -337,7 +348,6 @@ class Schedule:
             gap = _Gap(self._timelines[leader].campaigns[term].commits.last_below(index))
             what = f"the commit of entry {index} as the leader of term {term}"
             yield from self._wait(leader, gap, "commit_follows_leader", what)
-        yield from self._replicated(term, index, None)
 
     def _replicated(self, term: int, index: int, shown: Voters | None) -> _Wait:
         """Waits until a quorum could have stored the entry at ``index`` by the end of ``term``."""

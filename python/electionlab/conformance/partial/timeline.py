@@ -29,8 +29,12 @@ class Series:
     def add(self, value: int | None, line: int) -> None:
         """Records the value that was seen at an input line. Does nothing if ``value`` is None."""
         if value is not None:
-            kept = bisect.bisect_left(self.values, value)
-            self.values[kept:], self._lines[kept:] = [value], [line]
+            values, lines = self.values, self._lines
+            while values and values[-1] >= value:
+                values.pop()
+                lines.pop()
+            values.append(value)
+            lines.append(line)
 
     def change(self, value: int | None) -> int:
         """Returns ``value`` minus the latest value, or 0 if either is unknown."""
