@@ -26,8 +26,8 @@ def _judge_one_log(answer: str) -> Judgement:
 @exercise("""
     18.2: the number of a term
 
-    One outage lasted longer than a simulated crash explains, so a shorter election timeout would
-    hardly have helped. Which term ended it?
+    One outage lasted far longer than a simulated crash explains, so a shorter election timeout
+    would hardly have helped. Which term ended it?
 
     - compare `without_leader_ms` with `audit.crash_failover_ms`.
     - no election can succeed while a majority is down.
