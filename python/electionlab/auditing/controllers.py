@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from electionlab.auditing.etcd_meanwhile import EtcdHistory
 from electionlab.auditing.files import LogFile
-from electionlab.auditing.lease_losses import CONTROLLERS, lease_losses, steps_for
+from electionlab.auditing.lease_losses import CONTROLLERS, headline_of, lease_losses, steps_for
 from electionlab.auditing.result import Audit
 from electionlab.auditing.timeline import ClusterLog
 from electionlab.logs.formats import ETCD
@@ -30,10 +30,13 @@ def with_lease_losses(audit: Audit, record: ClusterLog | None, logs: Sequence[Lo
     etcd = None
     if record and record.form is ETCD:
         etcd = EtcdHistory(audit, record, logs)
-    losses, notes = lease_losses(logs, etcd)
+    losses, notes, doubt = lease_losses(logs, etcd)
+    if record and doubt:
+        notes.insert(0, f"{headline_of(losses, doubt)}.")
     return dataclasses.replace(
         audit,
         lease_losses=losses,
+        doubt=audit.doubt if record else doubt,
         notes=(*audit.notes, *notes),
         next_steps=(*steps_for(losses), *audit.next_steps),
     )

@@ -141,8 +141,11 @@ class _Loss:
 
 def lease_losses(
     logs: Sequence[Log], etcd: EtcdHistory | None
-) -> tuple[tuple[LeaseLoss, ...], list[str]]:
-    """Returns the lost leases in these logs, oldest first, and notes about the logs."""
+) -> tuple[tuple[LeaseLoss, ...], list[str], str]:
+    """Returns the lost leases in these logs, oldest first, notes about the logs, and a doubt.
+
+    If no lease was lost, the doubt names the lines that speak against a calm time, if any.
+    """
     # Without any year, the latest date that is not in the future is the best guess.
     near = etcd.end if etcd and etcd.end else time.time() - 181 * 86_400
     files = [log.leases.settle(log.name, near) for log in logs if log.leases.count]
@@ -157,8 +160,12 @@ def lease_losses(
     unique = {(x.end.at, x.lease, x.timed or id(x)): x for x in sorted(found, key=_richness)}
     losses = sorted(unique.values(), key=lambda loss: loss.end.at)
     lost = [loss for loss in losses if not _ORDERLY.search(loss.end.text)]
-    notes = list(_notes(logs, lines, len(lost), len(losses) - len(lost)))
-    return tuple(_explained(loss, acquired[loss.lease], etcd) for loss in lost), notes
+    notes = [
+        *_about_takeovers(acquired, losses),
+        *_notes(lines, len(lost), len(losses) - len(lost)),
+    ]
+    doubt = "" if lost else _doubt(logs, lines)
+    return tuple(_explained(loss, acquired[loss.lease], etcd) for loss in lost), notes, doubt
 
 
 def _richness(loss: _Loss) -> int:
@@ -310,12 +317,33 @@ def _who(line: LeaseLine) -> str:
     return shown(line.source or os.path.basename(line.file), 80)
 
 
-def _notes(logs: Sequence[Log], lines: list[LeaseLine], lost: int, stops: int) -> Iterator[str]:
-    if not lost and (errors := sum(log.leases.errors for log in logs)):
+def _doubt(logs: Sequence[Log], lines: list[LeaseLine]) -> str:
+    parts = []
+    if count := len({(x.lease, x.at) for x in lines if x.kind == "acquired"}):
+        parts.append(f"a lease was acquired {'once' if count == 1 else f'{count} times'}")
+    if errors := sum(log.leases.errors for log in logs):
+        parts.append(f"{errors} request{'s' * (errors > 1)} for a lease failed")
+    return " and ".join(parts)
+
+
+def _about_takeovers(acquired: dict[str, list[LeaseLine]], losses: list[_Loss]) -> Iterator[str]:
+    """Yields a note if a lease was acquired again more often than its holders logged an end."""
+    ends = collections.Counter(loss.lease for loss in losses)
+    silent = {
+        lease: count for lease, lines in acquired.items()
+        if (count := len({line.at for line in lines}) - 1 - ends[lease] - ends[""]) > 0
+    }  # fmt: skip
+    if silent:
+        last = max((acquired[lease][-1] for lease in silent), key=time_of)
+        count = sum(silent.values())
         yield (
-            f"{errors} request{'s' * (errors > 1)} for a lease failed, but no line says that a "
-            "lease was lost."
+            f"A lease was acquired again {'once' if count == 1 else f'{count} times'} without a "
+            "logged loss, as happens when its holder is killed or stopped. The latest acquisition "
+            f"is that of {shown(last.lease)} at {shown(last.file)}:{last.line}."
         )
+
+
+def _notes(lines: list[LeaseLine], lost: int, stops: int) -> Iterator[str]:
     if stops:
         yield f"Orderly shutdowns of a controller are not counted as lost leases ({stops} here)."
     if lost and (undated := [line for line in lines if line.klog and not line.dated]):
@@ -327,10 +355,10 @@ def _notes(logs: Sequence[Log], lines: list[LeaseLine], lost: int, stops: int) -
         )
 
 
-def headline_of(losses: Sequence[LeaseLoss]) -> str:
+def headline_of(losses: Sequence[LeaseLoss], doubt: str = "") -> str:
     """Summarises the lost leases in one line."""
     if not losses:
-        return f"{CONTROLLERS}: no line says that a lease was lost"
+        return f"{CONTROLLERS}: no line says that a lease was lost{doubt and f', but {doubt}'}"
     causes = collections.Counter(loss.cause for loss in losses).most_common()
     count = "1 LEASE" if len(losses) == 1 else f"{len(losses)} LEASES"
     text = f"{CONTROLLERS}: {count} LOST ({', '.join(f'{n} {cause}' for cause, n in causes)})"

@@ -60,7 +60,7 @@ def next_steps(
             "Pass --election-timeout, or add the log of a server's last start, so that the audit "
             "need not guess the timeout."
         )
-    if not changes and not signs:
+    if not (changes or signs or search):
         yield (
             "If you expected an incident, check that the logs cover its time, come from all "
             "members, and include the level INFO."

@@ -15,7 +15,7 @@ from electionlab.logs.lines import utc
 
 #: The doubt if no line at all was understood.
 NOTHING_READ = "no line about a leader or an election could be read"
-_CAMPAIGNS = "timeout retry candidate"
+_CAMPAIGNS = "timeout retry candidate asks leaderless"
 #: The kinds of log line that end a member's campaign because it has found a leader.
 _SETTLES = {
     ETCD: "follows won",
@@ -25,6 +25,8 @@ _SETTLES = {
 #: An election that lasts this many timeouts has failed. A normal one takes one or two.
 _STUCK = 4
 _INFO = re.compile(r"\b(?:INFO|info)\b| I \| ")
+#: A ZooKeeper member states its own role with every vote that it receives.
+_STILL_LOOKING = re.compile(r"my state:LOOKING|LOOKING \(my state")
 #: The kinds of line that are written at level INFO, for lines that have lost their level.
 _AT_INFO = "follows won leader follower candidate reached voted answer"
 
@@ -91,7 +93,12 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
     watched = [m for m, log in record.logs.items() if log.first(leads)]
     if len({*leaders, *watched}) > 1:
         return f"{record.called(*leaders, *watched)} led at different times"
-    unrest = record.all(f"{_CAMPAIGNS} lost higher no_quorum resigns")
+    # Consul and Nomad announce a leader by its name, and without a term.
+    announced = {event.peer for event in record.all("follows") if event.peer}
+    if form is HASHICORP and len(announced) > 1:
+        return f"{record.called(*announced)} were each announced as the new leader"
+    unrest = record.all(f"{_CAMPAIGNS} lost higher no_quorum resigns voted asked")
+    unrest = [e for e in unrest if e.kind != "asked" or _STILL_LOOKING.search(e.text)]
     if unrest and not _led_on(record, unrest, watched):
         who = unrest[-1].member
         return f"{record.called(who) if who else 'a member'} was without a leader"
@@ -99,6 +106,9 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
     if news and not (record.all("start", before=news[0].at) or 0 < news[0].term <= 2):
         who = news[0].member
         return f"{record.called(who) if who else 'a member'} was elected, perhaps as the first"
+    if not news and (found := record.all("follows")[:1]) and _may_be_new(record, found[0]):
+        who = record.called(found[0].member) if found[0].member else "a member"
+        return f"{who} began to follow a leader, which may have been new"
     for start in record.all("start"):
         if not _survived(record, start):
             who = record.called(start.member) if start.member else "a member"
@@ -117,7 +127,19 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
         return "no line is from the leader"
     if record.all(_AT_INFO) or any(_INFO.search(event.text) for event in record.all("*")):
         return ""
-    return "elections are logged at level INFO, and only warnings were found"
+    return "elections are logged at level INFO, and only warnings were understood"
+
+
+def _may_be_new(record: ClusterLog, follows: LogEvent) -> bool:
+    """Whether no earlier line shows that a member only joined a leader, or returned to it."""
+    if 0 < follows.term <= (1 if record.form is ZOOKEEPER else 2):
+        return False
+    return not any(
+        event.kind in ("start", "silence", "replicates")
+        or (event.kind == "timeout" and 0 < event.term == follows.term)
+        or (event.peer and event.peer == follows.peer)
+        for event in record.all("start silence replicates timeout lost", before=follows.at)
+    )
 
 
 def _survived(record: ClusterLog, start: LogEvent) -> bool:

@@ -86,7 +86,7 @@ class Audit:
     def headline(self) -> str:
         """A one-line summary of the lost leases, if any, and of what happened in the cluster."""
         if self.system == CONTROLLERS:
-            return headline_of(self.lease_losses)
+            return headline_of(self.lease_losses, self.doubt)
         if self.lease_losses and self.leaderless and self.leaderless.certain:
             return f"{self._cluster_headline}. {headline_of(self.lease_losses)}"
         leases = f"{headline_of(self.lease_losses)}. " if self.lease_losses else ""

@@ -127,7 +127,7 @@ def audit(
         notes=(
             *about_files,
             *record.notes,
-            *_about_logs(record),
+            *_about_logs(record, size),
             *_about_terms(record, terms),
             *_about_end(search),
         ),
@@ -265,13 +265,19 @@ def _member(record: ClusterLog, member: str, clock: Clock) -> Member:
     return Member(record.name(member), shown(member), files, offset, (low, high))
 
 
-def _about_logs(record: ClusterLog) -> Iterator[str]:
+def _about_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
+    stated = given_size or record.all("voters")
     if not record.logs and not record.unattributed.events:
         yield (
             "No line about an election could be read, so changes may have been missed. The servers "
             "must log at level INFO or finer, with a date and time in every line. If you exported "
             "the logs from a log service, export the raw lines."
+        )
+    elif record.logs and len(record.members) < record.size == 3 and not stated:
+        yield (
+            "The logs do not say how many members there are, so 3 are assumed (set it with "
+            "--members). Without the logs of all, some causes may be unknown."
         )
     elif 0 < len(record.logs) < record.size:
         count = record.size - len(record.logs)

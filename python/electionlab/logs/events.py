@@ -8,6 +8,7 @@ died            dies, according to its own last words or to systemd
 timeout         gives up on its leader (``peer``, if the line names it)
 retry           gives up on an election and tries again
 candidate       runs for election
+leaderless      says that it still has no leader
 won             wins the election of ``term``
 leader          begins to serve as leader
 acquires        announces that it leads; ``deposed`` announces that it no longer does

@@ -15,7 +15,7 @@ _MESSAGE_FIELDS = (
     "_raw", "log", "line", "message", "@message", "msg", "textpayload", "content", "body",
     "logentry", "logmessage",
 )  # fmt: skip
-_COLUMN = re.compile(r"[A-Za-z_@#][\w@./() -]{0,100}|")
+_COLUMN = re.compile(r"[A-Za-z_@#][\w@./()\[\] -]{0,100}|")
 
 
 def without_csv(blocks: Iterable[bytes]) -> Iterator[bytes]:
@@ -29,10 +29,14 @@ def without_csv(blocks: Iterable[bytes]) -> Iterator[bytes]:
     """
     blocks = iter(blocks)
     first = next(blocks, b"")
+    # Exports for Excel name their delimiter in a line before the header.
+    if hint := re.match(rb"sep=[,;\t]\r?\n", first):
+        first = first[hint.end() :]
+        yield b"\n"
     blocks = itertools.chain([first], blocks)
     header = first[:20_000].partition(b"\n")[0].decode(errors="replace").strip()
     delimiter = max(",;\t", key=header.count)
-    names = [name.strip('" ').lower() for name in header.split(delimiter)]
+    names = [name.strip('" ').lower().removesuffix(" [utc]") for name in header.split(delimiter)]
     times, hosts, messages = (
         [at for name in wanted for at, full in enumerate(names) if full.split(".")[-1] == name]
         for wanted in (TIME_FIELDS, HOST_FIELDS, _MESSAGE_FIELDS)
@@ -54,7 +58,7 @@ def without_csv(blocks: Iterable[bytes]) -> Iterator[bytes]:
             )
             line = (message or [max(row, key=len, default="")])[0]
             front = [*filter(None, map(stamp_of, time))][:1] + [
-                "".join(h.split()) for h in host[:1]
+                re.sub(r'[\s"]', "", h) for h in host[:1]
             ]
             breaks = sum(cell.count("\n") for cell in row) - line.count("\n")
             lines.append(" ".join([*front, line]) + "\n" * (1 + breaks))

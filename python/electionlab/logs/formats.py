@@ -25,7 +25,7 @@ ETCD = Format(
     "etcd",
     ["etcdserver/", "| etcdserver", "etcdmain", "rafthttp", "raft.node: ", "mvcc/", "| mvcc",
      "er at term ", "date at term ", "an etcd server", "wal/wal.go", "local-member-id", "v3rpc/",
-     " etcd["],
+     " etcd[", " [logterm: "],
     r'[,{] ?\\?"local-member-id\\?": ?\\?"([0-9a-f]{1,16})',
     r"ed leader [\w ]{1,50} at term (\d+)",
     Rule("follower", " became follower at term ", "<member>~<term>"),
@@ -47,6 +47,7 @@ ETCD = Format(
     Rule("heard", "er term from ",
          r"<member> \[term: \d+\] ignored a <detail> message with low~<peer>"),
     Rule("no_quorum", " stepped down to follower since quorum is not active", "<member>~"),
+    Rule("leaderless", " no leader", "<member>~ at term|/health (?:false|error);~"),
     Rule("transfer", " received MsgTimeoutNow from ", r"<member> \[term <term>\]~<peer>"),
     Rule("handover", " starts to transfer leadership to ", r"<member> \[term <term>\]~<peer>"),
     Rule("start", "newRaft ", r"~<member> \[peers: \[[^\]]*\], term: <term>"),
@@ -86,6 +87,7 @@ ETCD = Format(
 )  # fmt: skip
 
 _SERVER = r"(?: (?P<peer>\{[^}]*\}|[^ ]+:\d+):(?P<detail>.*))?"
+_TO_PEER = r"~(?: to peer (?P<peer>\{[^}]*\}|[^ ]+:\d+))?"
 
 # Old versions of hashicorp/raft capitalise their messages and new ones do not, so some keywords
 # below omit their first letter.
@@ -117,8 +119,8 @@ HASHICORP = Format(
     Rule("link", "ppendEntries to", "ailed to .~" + _SERVER, peer="peer", detail="error"),
     Rule("link", "equestVote RPC", "ailed to make .~(?: to)?" + _SERVER, peer="target",
          detail="error", term="term"),
-    Rule("reached", "pipelining replication", "~(?: to peer (?P<peer>.*))?", peer="peer"),
-    Rule("aborts", "aborting pipeline replication", "~(?: to peer (?P<peer>.*))?", peer="peer"),
+    Rule("reached", "pipelining replication", _TO_PEER, peer="peer"),
+    Rule("aborts", "aborting pipeline replication", _TO_PEER, peer="peer"),
     Rule("replicates", "added peer, starting replication", peer="peer"),
     Rule("behind", "failed to get previous log"),
     Rule("backs_up", "appendEntries rejected, sending older logs", peer="peer"),
@@ -150,6 +152,7 @@ ZOOKEEPER = Format(
     Rule("candidate", "Peer state changed: ", "~looking"),
     Rule("leader", "Peer state changed: ", "~leading - broadcast"),
     Rule("asks", "New election. My id"),
+    Rule("leaderless", "Notification time out"),
     Rule("asked", "Notification: ", r"~(?=.*?n\.sid:<peer>)(?P<detail>.*)"),
     Rule("asked", "Notification: ", r"~(?=.*? <peer> \(n\.sid)(?P<detail>.*)"),
     Rule("follower", "ING - LEADER ELECTION TOOK", "FOLLOW~"),

@@ -67,7 +67,11 @@ _DATED = re.compile(
 #: zap writes seconds since 1970, and the JSON format of Kubernetes writes milliseconds.
 _EPOCH = re.compile(r'(?:"ts": ?|^|\s)(1\.\d{1,20}e\+(?:09|12)|1\d{9}(?:\d{3})?(?:\.\d+)?)[,\s]')
 _OWN_START = re.compile(r'[{"]|\b(?:time|ts|level)=|\b(?:INFO|ERROR|FATAL)\b')
-_SYSLOG = re.compile(r"[A-Z][a-z]{2} [ \d]?\d \d\d:\d\d:[\d.]+|\bstd(?:out|err) [FP]\b")
+#: What a log collector puts before a line apart from its source: a time in any style, or a stream.
+_SYSLOG = re.compile(
+    r"(?:[A-Z][a-z]{2} [ \d]?\d |\b\d{1,4}[-/.]\d\d?[-/.]\d{1,4},? |\b)"
+    r"\d\d?:\d\d:\d\d(?:[.,]\d{1,9})?(?: [AP]M)?|\bstd(?:out|err) [FP]\b"
+)
 #: Without a time, only this form is taken for a program's last words and not for somebody's notes.
 _LAST_WORDS = re.compile(r'(?:^|[:=\]] ?"?)[Ll]eader ?election lost(?: for \S+)?(?:"|$)')
 _JSON_MESSAGE = re.compile(r'"(?:msg|message)": ?"|\bmsg="')

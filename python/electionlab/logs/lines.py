@@ -127,8 +127,10 @@ def split(text: str, keyword: str, year: int) -> Line | None:
         return None
 
 
-def flaw(text: str) -> str:
-    """Returns why a line cannot be parsed, or "" if nothing is wrong with its form."""
+def flaw(text: str, keyword: str) -> str:
+    """Returns why a line with this keyword cannot be parsed, or "" if its form is right."""
+    if split(text, keyword, 2000):
+        return ""
     if found := _OBJECT.match(text) or re.search(r'\{ ?"(?:@?level|log|ts)"', text):
         try:
             check_nesting(text[found.start() :].encode())
@@ -136,7 +138,8 @@ def flaw(text: str) -> str:
         except ValueError:
             return "damaged JSON"
         text = f"{_time_in(fields)} {text}"
-    return "" if _STAMP.search(text) or _CLOCK.search(text) else "no readable time"
+    timed = _STAMP.search(text) or _CLOCK.search(text)
+    return "quoted or in an unknown layout" if timed else "no readable time"
 
 
 def has_no_year(text: str) -> bool:

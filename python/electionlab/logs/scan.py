@@ -220,7 +220,7 @@ class _Scanner:
         text = line.decode(errors="replace").strip()
         events = list(self._form.events(text, word, self._year))
         wanted = (re.search(rule.pattern, text) for rule in self._form.rules[word])
-        if not events and any(wanted) and (why := flaw(text)):
+        if not events and any(wanted) and (why := flaw(text, word)):
             self._skip(number, why)
         for event in events:
             event.file, event.line = self._name, number

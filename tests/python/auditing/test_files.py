@@ -249,3 +249,21 @@ def test_an_assumed_year_gets_a_note(tmp_path: Path) -> None:
     line = b"Feb  2 02:02:02 host etcd[1]: a1 became leader at term 2"
     assert any("no year" in note for note in audited(tmp_path, {"a": line}).notes)
     assert not any("no year" in note for note in audited(tmp_path / "b", LOGS).notes)
+
+
+@pytest.mark.parametrize(
+    ("header", "host"), [("sep=,\r\nTime,Host,Line", "{}"), ("Time [UTC],Host,Line", '"{}"')]
+)
+def test_the_dialects_of_csv_exports(header: str, host: str, plain: Any, tmp_path: Path) -> None:
+    text = io.StringIO()
+    rows = [["", host.format(who), line] for who in ("a1", "b2") for line in log_of(who)]
+    csv.writer(text).writerows(rows)
+    audit = audited(tmp_path, {"a.csv": f"{header}\r\n{text.getvalue()}".encode()})
+    assert facts(audit) == plain
+    assert audit.files[0].lines == len(header.splitlines()) + len(rows)
+
+
+def test_election_lines_in_an_unknown_layout_are_counted(tmp_path: Path) -> None:
+    array = json.dumps([{"textPayload": line} for line in log_of("b2")], indent=1)
+    audit = audited(tmp_path, LOGS | {"b2.log": array.encode()})
+    assert sum(audit.files[1].skipped_lines.values()) == len(log_of("b2"))

@@ -73,7 +73,7 @@ def test_real_client_go(version: str, run: str) -> None:
     assert (result.changes, result.members) == ((), ())
     assert ("LOST" in result.headline) == bool(causes)
     assert "etcd" not in result.headline or causes == ["etcd"]
-    assert any("failed" in note for note in result.notes) == (run == "klog-brief")
+    assert ("failed" in result.doubt) == (run == "klog-brief")
     text = (DATA / f"{version}-{run}.log").read_text()
     assert result.files[0].understood == len(re.findall(r"(?m)^(?:[IE]\d{4} |\{|2\d{3}-)", text))
     for loss in losses:
@@ -260,3 +260,20 @@ def test_a_cut_copy_of_a_line_is_no_second_loss(audit: Auditor, second: str, los
     names = ("ns/backup-controller: timed out", second)
     text = "".join(klog(0, f"failed to renew lease {name}") for name in names)
     assert len(audit(a=text).lease_losses) == losses
+
+
+def test_a_lease_that_is_acquired_without_a_loss_is_reported(audit: Auditor) -> None:
+    line = "I0305 12:0{}:00.000000       1 leaderelection.go:1] successfully acquired lease a/b\n"
+    once, thrice = audit(a=line.format(1)), audit(a="".join(map(line.format, (1, 2, 3))))
+    assert "acquired" in once.headline
+    assert "3 times" in thrice.headline
+    assert not once.notes
+    assert any("again 2 times" in note and "a:3" in note for note in thrice.notes)
+    assert any("acquired" in note for note in audit(EXAMPLE, a=line.format(1)).notes)
+
+
+@pytest.mark.parametrize("front", ["3/5/2023 1:00:{:02} PM", "12:00:{:02} "])
+def test_a_time_before_each_line_is_not_a_source(front: str, audit: Auditor) -> None:
+    lines = recording(NOON).splitlines()
+    result = audit(a="".join(f"{front.format(n)}{line}\n" for n, line in enumerate(lines)))
+    assert [(loss.controller, loss.cause) for loss in result.lease_losses] == [("a", "slow")]

@@ -138,3 +138,48 @@ def test_partial_views_show_the_losses_and_invent_none(name: str, tmp_path: Path
     audit = audit_of(warnings, tmp_path)
     assert len(audit.changes) <= len(whole(name).changes)
     assert audit.changes or audit.doubt
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "[myid:1] - INFO  - Notification time out: 400",
+        "[myid:1] - INFO  - New election. My id = 1",
+        "[myid:1] - INFO  - Notification: my state:LOOKING; n.sid:2",
+        "I | raft: a1 no leader at term 2; dropping proposal",
+        "W | etcdserver/api/etcdhttp: /health error; no leader",
+        "I | raft: a1 [logterm: 1, index: 3] cast MsgVote for b2 [logterm: 1] at term 2",
+    ],
+)
+def test_a_line_from_within_an_election_is_not_calm(line: str, tmp_path: Path) -> None:
+    usual = "I | rafthttp: established a TCP streaming connection with peer b2"
+    then = "I | raft: raft.node: a1 elected leader b2 at term 2"
+    if "myid" in line:
+        usual, then = "[myid:1] INFO binding to port", "[myid:1] INFO Set the current epoch to 1"
+    assert not audit_of(log((0, usual)), tmp_path).doubt
+    assert audit_of(log((0, usual), (1, line)), tmp_path).doubt
+    assert not audit_of(log((0, usual), (1, line), (2, then)), tmp_path).leaderless
+
+
+def test_a_newly_followed_leader_is_calm_only_if_it_led_before(tmp_path: Path) -> None:
+    lost = (0, "I | raft: raft.node: a1 lost leader b2 at term 8")
+    follows = (1, "I | raft: raft.node: a1 elected leader b2 at term 8")
+    assert audit_of(log(follows), tmp_path).doubt
+    assert not audit_of(log(lost, follows), tmp_path).doubt
+
+
+def test_two_announced_leaders_are_named(tmp_path: Path) -> None:
+    line = "[INFO]  agent.server: New leader elected: payload=consul-"
+    headline = audit_of(log((0, f"{line}1"), (9, f"{line}2")), tmp_path).headline
+    assert "consul-1 and consul-2" in headline
+
+
+def test_a_guessed_size_is_called_a_guess(tmp_path: Path) -> None:
+    assert any("--members" in note for note in audit_of(log(runs(0, 9)), tmp_path).notes)
+    assert not any("--members" in note for note in el.audit(tmp_path / "log", members=3).notes)
+
+
+def test_text_after_an_address_is_not_part_of_a_members_name(tmp_path: Path) -> None:
+    line = "[INFO] raft: aborting pipeline replication to peer b:1    10:00:00 [INFO] nomad: done"
+    audit = audit_of(log(runs(0, 9), (1, line)), tmp_path)
+    assert [member.name for member in audit.members] == ["a:1", "b:1"]
