@@ -38,6 +38,7 @@ _OBJECT = re.compile(r'\{ ?"')
 _PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
+_NOT_IN_OUTLINE = bytes(set(range(256)) - set(b"ghijklmnopqrstuvwxyz \n"))
 #: The offsets of all time zones are multiples of this many seconds (15 minutes).
 ZONE_STEP = 900
 DAY = 86_400
@@ -87,12 +88,12 @@ class Line:
 
 
 def outline(text: bytes) -> bytes:
-    """Returns the distinct lines of a text without their hexadecimal digits, in any order.
+    """Returns the distinct lines of a text in any order, with only spaces and the letters g to z.
 
     A keyword can be in a text only if its outline is in the text's outline. Most lines of a log
-    differ only in times, numbers and ids, so the outline is short and much faster to search.
+    differ only in times, numbers and hexadecimal ids, so the outline is short and fast to search.
     """
-    return b"".join(set(io.BytesIO(text.translate(None, b"0123456789abcdef"))))
+    return b"".join(set(io.BytesIO(text.translate(None, _NOT_IN_OUTLINE))))
 
 
 def first_time(text: str) -> float:
