@@ -39,7 +39,7 @@ class _Gap(NamedTuple):
 #: that will be reported if the cause never happens.
 _Wait = Iterator[BrokenRuleError]
 #: A condition that an event waits for, written as the tuple (method, *arguments). Calling the
-#: method returns a `_Wait`.
+#: method returns a `_Wait`. It is not bound, because bound methods would burden the collector.
 _Cause = tuple[Any, ...]
 
 
@@ -84,7 +84,7 @@ class Schedule:
             self._line = e.line
             for cause in self._causes(e):
                 if cause not in self._happened:
-                    for wait in cause[0](*cause[1:]):
+                    for wait in cause[0](self, *cause[1:]):
                         wait.line = e.line
                         yield wait
                         self._line = e.line
@@ -95,43 +95,43 @@ class Schedule:
         """Yields the conditions that must hold before this event can come next in the order."""
         m = e.message
         if e.term and e.role == "leader":
-            yield self._elected, e.term
+            yield Schedule._elected, e.term
         elif e.term and self._fixed and e.role != "candidate":
-            yield self._began, e.term, self._fixed[0]
+            yield Schedule._began, e.term, self._fixed[0]
         if e.term and e.vote != e.server and e.vote in self._placed:
-            yield self._began, e.term, (e.vote,)
+            yield Schedule._began, e.term, (e.vote,)
         if e.last and e.last_term:
-            yield self._elected, e.last_term
-            yield self._appended, e.last_term, e.last
+            yield Schedule._elected, e.last_term
+            yield Schedule._appended, e.last_term, e.last
         if m is not None:
             yield from self._causes_of_message(e, m)
         for voter in e.counted:
             if e.term and voter != e.server and voter in self._placed:
-                yield self._voted, Message("VoteReply", voter, e.server, e.term, True)
+                yield Schedule._voted, Message("VoteReply", voter, e.server, e.term, True)
         if e.term and e.commit:
-            yield self._committed, e.term, e.commit
-            yield self._replicated, e.term, e.commit, None
+            yield Schedule._committed, e.term, e.commit
+            yield Schedule._replicated, e.term, e.commit, None
         campaign = self._timelines[e.server].campaigns.get(e.term or 0)
         if campaign and e.line in campaign.rises:
-            yield self._replicated, e.term, *campaign.rises[e.line]
+            yield Schedule._replicated, e.term, *campaign.rises[e.line]
 
     def _causes_of_message(self, e: RaftEvent, m: Message) -> Iterator[_Cause]:
         arrives = e.kind == "receive"
         if m.kind in FROM_LEADER or m.acknowledges:
-            yield self._elected, m.term
-            yield self._appended, m.term, (m.at or 0) + m.entries
+            yield Schedule._elected, m.term
+            yield Schedule._appended, m.term, (m.at or 0) + m.entries
         if m.commit:
-            yield self._committed, m.term, m.commit
-            yield self._replicated, m.term, m.commit, None
+            yield Schedule._committed, m.term, m.commit
+            yield Schedule._replicated, m.term, m.commit, None
         if m.kind == "VoteReply" and m.ok:
-            yield self._began, m.term, (m.receiver,)
-            yield (self._voted, m) if arrives else (self._compared_logs, e, m)
+            yield Schedule._began, m.term, (m.receiver,)
+            yield (Schedule._voted, m) if arrives else (Schedule._compared_logs, e, m)
         elif arrives and m.acknowledges:
-            yield self._acknowledged, m
+            yield Schedule._acknowledged, m
         elif arrives and m.kind == "VoteRequest":
-            yield self._began, m.term, (m.sender,)
+            yield Schedule._began, m.term, (m.sender,)
         elif arrives:
-            yield self._entered, m.sender, m.term
+            yield Schedule._entered, m.sender, m.term
 
     # --- waiting ----------------------------------------------------------------------------------
 

@@ -6,7 +6,7 @@ import functools
 import os
 import re
 import warnings
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from electionlab._util import untrusted
@@ -116,7 +116,7 @@ class _Reader:
         self._heads = [rule for rule in pattern if rule[0] in ("line", "reset")]
         self._phrases = [rule for rule in pattern if rule[0] in WORDS]
         self._ignored = [regex for word, regex in pattern if word == "ignore"]
-        self._may_be_event = _any_of([_PLAIN, *(regex for _, regex in self._phrases)])
+        self._may_be_phrase = _any_of([regex for _, regex in self._phrases])
         self.clusters = tester.Clusters()
         self._record = Record("text", self.clusters.events, [], "events", replayable=False)
         self._names: set[str] = set()
@@ -162,22 +162,21 @@ class _Reader:
         if self._ignored and self._is_ignored(what):
             return
         flaw = ""
-        if self._may_be_event(what[:_LONGEST_LINE]):
-            for word, more in self._readings(what):
-                if word in ("grant", "granted", "accept") and _REFUSES.search(what[:_LONGEST_LINE]):
-                    flaw = f"is read as {word!r}, but seems to report a refusal"
-                    break
-                fields = _groups(head) | more
-                if word == "granted" and "term" not in fields:
-                    # The vote is of the candidate's current term, if the voter has said so.
-                    term = self._grants.get((_name(fields.get("from", "")), server))
-                    if term and term == self.shown.get(server, (0, None))[0]:
-                        fields["term"] = str(term)
-                if fields.keys() >= _NEEDED[word]:
-                    self._keep(_event(line, word, fields), text, word)
-                    return
-                lacking = [name for name in WORDS[word] if name not in fields]
-                flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
+        for word, more in self._readings(what):
+            if word in ("grant", "granted", "accept") and _REFUSES.search(what[:_LONGEST_LINE]):
+                flaw = f"is read as {word!r}, but seems to report a refusal"
+                break
+            fields = _groups(head) | more
+            if word == "granted" and "term" not in fields:
+                # The vote is of the candidate's current term, if the voter has said so.
+                term = self._grants.get((_name(fields.get("from", "")), server))
+                if term and term == self.shown.get(server, (0, None))[0]:
+                    fields["term"] = str(term)
+            if fields.keys() >= _NEEDED[word]:
+                self._keep(_event(line, word, fields), text, word)
+                return
+            lacking = [name for name in WORDS[word] if name not in fields]
+            flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
         wording = wording_of(what)
         flaw = flaw or _misprint(wording)
         reason = flaw or "matches no phrase"
@@ -198,17 +197,20 @@ class _Reader:
             self._record.passing.discard(self._latest[e.server])
         return f", so only its {'term and role were' if e.role else 'term was'} read"
 
-    def _readings(self, what: str) -> Iterator[tuple[str, dict[str, str]]]:
-        if plain := _plain(what):
-            yield plain
-        start = what[:_LONGEST_LINE]
+    def _readings(self, what: str) -> list[tuple[str, dict[str, str]]]:
+        """Returns the words and fields that a text may stand for, with the likeliest first."""
+        plain, start = _plain(what), what[:_LONGEST_LINE]
+        readings = [plain] if plain else []
+        if (plain and plain[1].keys() >= _NEEDED[plain[0]]) or not self._may_be_phrase(start):
+            return readings
         for word, regex in self._phrases:
             if found := regex.match(start):
                 fields = _groups(found)
                 if len(what) > len(start):
                     # A field that reaches the end of what the pattern saw may have been cut.
                     fields = {n: v for n, v in fields.items() if found.end(n) < len(start)}
-                yield word, fields
+                readings.append((word, fields))
+        return readings
 
     def _keep(self, e: RaftEvent, text: str, word: str) -> None:
         self.clusters.events.append(e)
