@@ -78,7 +78,8 @@ def test_the_rules_that_were_not_checked_depend_on_what_the_log_shows(judge: Any
         "S1 won term 1 with the votes of S1 and S2", "S1 assuming leadership in T1",
         "S1 candidate => LEADER", "S1 new leader: 1", "S0 is the new leader of term 2",
         "node 2 became leader in term 1", "S1 new leader for term 1; S1 leader term=2",
-        "S1 new leader, sending heartbeats",
+        "S1 new leader, sending heartbeats", "S1 new leader; S1 new leader",
+        "S0 new leader for term 2",
     ],
 )  # fmt: skip
 def test_a_line_that_may_hide_a_violation_prevents_valid(judge: Any, line: str) -> None:

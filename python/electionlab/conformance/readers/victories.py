@@ -18,12 +18,12 @@ _WINS = re.compile(
 _MENTIONS = re.compile(
     r"\blead(?:er|ership|s|ing)?\b(?!'s)|\bwin(?:s|ner|ning)?\b|\bvictor|\btakes? over"
     r"|\b(?:majority|quorum|enough)\b.*\b(?:vot|elect)|\b(?:vot|elect).*\b(?:majority|quorum)\b"
-    r"|\belection (?:succe|win)|\b(?:got|has|have|reached|achieved) (?:a |the )?majority"
+    r"|\belection (?:succe|win)|\b(?:got|has|have|reached|achieved) (?:a |the )?(?:majority|quorum)"
 )
 #: After these mentions, the rest of the line tells what the winner does next.
 _TITLE = re.compile(r"\bnew leader\b|\bleader (?:for|of|in|at) t(?:erm)?\b")
 _DENIES = re.compile(
-    r"\b(?:not|no|non|never|cannot|if|whether|from leader|another|other|someone)\b|n't"
+    r"\b(?:not|no|non|never|cannot|if|whether|from leader|another|other|someone|already)\b|n't"
     r"|\b(?:try|want|wait|step|fail)"
 )
 _TAKES_BACK = re.compile(r"\bfalse\b|\?|(?:\bto|[-=]>|→) ?follower")
@@ -34,6 +34,7 @@ _OTHER_MATTERS = re.compile(
     r"|follow|old|stale|outdated|previous|former|current leader|known|unknown|lost"
     r"|los[ei]|resign|transfer|reject|refus|den[iy]|ignor|hear|contact|found|discover|recogni"
     r"|accept|need|only|without|sen[dt]|retry|persist|(?:high|low|bigg|small|larg|great|new)er)"
+    r"|\b(?:redirect|forward|reply|ack\b|match|check|see|majority ?(?:is\b|[:=]))"
     r"|\b(?:from|by|of|for|with|than) (?:\w+ )?leader|\bleader ?id"
 )
 _WORD_BREAK = re.compile(r"(?<=[a-z])(?=[A-Z])|_")
@@ -76,7 +77,7 @@ class Victories:
             return
         text = text[:_LONGEST]
         names = (_NAMED_LEADER.findall(text) or [()])[0]
-        if claim == "mention" and not names:
+        if claim != "victory" and not names:
             names = _ANY_SERVER.findall(text)
         if any(names) and server not in names:
             return
@@ -116,12 +117,13 @@ class Victories:
 
 @functools.lru_cache(maxsize=4096)
 def _claim(wording: str) -> str:
-    """Returns "victory", "mention" for any other line that may report one, or ""."""
+    """Returns "victory", "title", "mention" for any other line that may report one, or ""."""
     words = _WORD_BREAK.sub(" ", wording).lower()
     if _TAKES_BACK.search(words):
         return ""
     if found := _WINS.search(words):
         return "" if _DENIES.search(words, 0, found.end()) else "victory"
-    end = found.end() if (found := _TITLE.search(words)) else len(words)
-    harmless = _DENIES.search(words) or _OTHER_MATTERS.search(words, 0, end)
-    return "mention" if _MENTIONS.search(words) and not harmless else ""
+    end = title.end() if (title := _TITLE.search(words)) else len(words)
+    if _DENIES.search(words) or _OTHER_MATTERS.search(words, 0, end):
+        return ""
+    return "title" if title else "mention" if _MENTIONS.search(words) else ""
