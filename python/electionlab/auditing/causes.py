@@ -351,6 +351,8 @@ def _missed_deadline(case: Incident) -> Verdict | None:
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
+    elif case.form is HASHICORP and _saw_it_coming(case):
+        return None
     elif case.form is HASHICORP and not late and case.new != case.old:
         # If a running leader is cut off from the network, it logs that its followers are silent. So
         # if the old leader was unreachable but logged no such line, it was paused. This test works
@@ -384,6 +386,15 @@ def _missed_deadline(case: Incident) -> Verdict | None:
     if case.new and case.left > case.elected:
         text += f", and woke {seconds(case.left - case.elected)} after the election"
     return Verdict("paused", text, [case.first_suspicion, case.exit])
+
+
+def _saw_it_coming(case: Incident) -> bool:
+    """Whether the leader had been missing the member that deposed it, which needs no pause."""
+    higher = case.own.first("higher", case.left - 0.1, case.left + 0.1)
+    if not (higher and higher.peer and case.new == case.old):
+        return False
+    link = case.own.all("silence reached", case.since, case.left - case.timeout, higher.peer)
+    return bool(link) and link[-1].kind == "silence"
 
 
 def _waits(case: Incident, timeout: LogEvent) -> list[float]:

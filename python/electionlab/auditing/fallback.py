@@ -8,6 +8,7 @@ member's log.
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import re
 
 from electionlab.auditing import network
@@ -193,13 +194,19 @@ def _disrupted(case: Incident, higher: LogEvent, away: LogEvent | None) -> Verdi
 
 def _hasty(case: Incident) -> bool:
     """Whether a member's timeout may be too short, by its settings or by how often it fired."""
+    span = (_end(case) - 2, max(case.elected + case.slack, _end(case) + 2))
     for member, log in case.record.logs.items():
         own = settings_at(case.record, case.settings, member, case.elected)
         if own.timeout <= 2 * case.settings.heartbeat:
             return True
-        times = [e.at for e in log.all("timeout retry", _end(case) - 2, case.elected + case.slack)]
+        times = [e.at for e in log.all("timeout retry", *span)]
         if any(third - first < _BRIEF for first, third in zip(times, times[2:], strict=False)):
             return True
+        # The member's own log may be missing. Requests that were held up arrive all at once.
+        for peer in case.record.members if case.form is not ZOOKEEPER else ():
+            pairs = itertools.pairwise(log.all("asked", *span, peer))
+            if sum(0.02 < b.at - a.at < _BRIEF / 2 for a, b in pairs) >= 5:
+                return True
     return False
 
 

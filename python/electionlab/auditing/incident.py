@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 
 from electionlab.auditing.settings import Settings
-from electionlab.auditing.terms import Term, ballot
+from electionlab.auditing.terms import Term, ballot, log_terms
 from electionlab.auditing.timeline import ClusterLog, time_of
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
@@ -299,14 +299,25 @@ class Incident:
 
         Returns the log line that implies such a leader, or None.
         """
-        if self.form is not HASHICORP or self.won.term <= self.term + 1:
+        if self.form is ZOOKEEPER or self.won.term <= self.term + 1:
             return None
+        if self.form is ETCD:
+            votes = self.record.all("asks asked", self.since, self.elected) if self.term else []
+            later = range(self.term + 1, self.won.term)
+            return next((e for e in votes[::-1] if any(t in later for t in log_terms(e))), None)
         for leads in self.record.all("silence no_quorum", self.since, self.elected):
             log = self.record.log(leads.member)
             after = self.since if leads.member == self.old else -math.inf
             role = log.last("follower candidate won leader", after, leads.at)
             if role and role.kind in ("follower", "candidate") and role.term < self.won.term:
                 return leads
+        # If the winner's log begins while it leads, its next campaign shows in which term that was.
+        log = self.record.log(self.new)
+        first = log.first("no_quorum follower candidate won", before=self.elected)
+        if self.term and self.new != self.old and first and first.kind == "no_quorum":
+            ran = log.first("candidate", first.at, first.at + 4 * self.timeout)
+            if ran and self.term + 1 < ran.term <= self.won.term:
+                return first
         if not self.suspicions.get(self.new):
             for follower in self.own.all("follower", self.since, self.elected)[::-1]:
                 calm = follower.at + 4 * self.timeout
@@ -322,7 +333,7 @@ class Incident:
         A third member may have led during such a period, between the old and the new leader.
         Returns the log line that marks the period, or None if the logs rule out a third leader.
         """
-        if not self.term or self.won.term == self.term + 1:
+        if not self.term or self.won.term == self.term + 1 or self._winner_knew_no_other():
             return None
         log = self.record.log(self.won.member)
         if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
@@ -349,6 +360,23 @@ class Incident:
             return self.won
         pairs = itertools.pairwise([*tries, self.won])
         return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
+
+    def _winner_knew_no_other(self) -> bool:
+        """Whether the winner had no entries from a later leader than the old one.
+
+        A winner has all committed entries (Raft, section 5.4.1), so no leader in between can have
+        served. This compares no clocks.
+        """
+        log = self.record.log(self.won.member)
+        if self.form is ETCD:
+            votes = log.all("voted", self.since, self.elected + self.slack, self.new)
+            return any(e.term == self.won.term and log_terms(e)[-1:] == [self.term] for e in votes)
+        if self.form is not HASHICORP or self.won.kind != "won":
+            return False
+        last = log.last("timeout follower start", before=self.elected)
+        if not last or (last.kind, last.peer, last.term) != ("timeout", self.old, self.term):
+            return False
+        return not self.record.has_gap(self.new, last.at, self.elected)
 
     def errors(self, after: float, before: float) -> list[LogEvent]:
         """Returns the log lines in which other members report errors in reaching the old leader."""

@@ -236,7 +236,11 @@ def _is_proven(record: ClusterLog, terms: Sequence[Term], seen: Loss, near: floa
         asked = log.all("asked", line.at - near / 4, end)
         if record.form is ZOOKEEPER:
             asked = [e for e in asked if e.at > line.at and LOOKING.search(e.detail)]
-        doubters = {e.member or e.line for e in seen.lines if line.at <= e.at < end}
+        # A ZooKeeper leader drops a slow follower and goes on, so that follower has no doubt.
+        doubters = {
+            e.member or e.line for e in seen.lines
+            if line.at <= e.at < end and not record.all("slow_ack", e.at - near / 4, e.at)
+        }  # fmt: skip
         if 2 * len(doubters | {e.peer for e in asked if e.peer}) > record.size:
             return True
     return False
@@ -284,6 +288,15 @@ def _is_unbroken(case: Incident, after: float) -> bool:
     return all(b - a < max(4 * case.timeout, 3) for a, b in itertools.pairwise(times))
 
 
+def _was_not_joined(log: EventIndex, acquires: LogEvent) -> bool:
+    """Whether a ZooKeeper server was chosen, but its log goes on without a majority joining it."""
+    chosen = log.first("chosen", acquires.at - 1e-3, acquires.at + _NEAR)
+    then = log.first("won leader resigns candidate", acquires.at)
+    if then and then.kind in ("won", "leader"):
+        return False
+    return bool(chosen and (then or log.first("*", chosen.at + 1)))
+
+
 def end_of(record: ClusterLog, loss: Loss, limit: float, timeout: float) -> LogEvent:
     """Returns the line that names the successor of a lost leader, as a "won" or "follows" event.
 
@@ -296,6 +309,8 @@ def end_of(record: ClusterLog, loss: Loss, limit: float, timeout: float) -> LogE
         if event.at > last + max(_NEAR, 4 * timeout):
             break
         if event.kind in ("won", "leader", "acquires") and event.member:
+            if event.kind == "acquires" and _was_not_joined(record.log(event.member), event):
+                continue
             serves = record.log(event.member).first("leader", event.at, event.at + _NEAR)
             return dataclasses.replace(serves or event, kind="won", term=event.term)
         # A line that states the term is either a listed election or a follower's return.

@@ -303,7 +303,10 @@ def _received_while_unheard(case: Incident) -> LogEvent | None:
     arrived = [e.at for m in logged for e, _ in case.deliveries(case.old, m, case.elected)]
     end = min(arrived, default=case.elected) - case.timeout
     votes = case.own.all("asked", case.left + case.timeout, end)
-    return next((vote for vote in votes if vote.peer in logged), None)
+    # A log that ends before the vote would not show that the old leader's votes arrived.
+    return next(
+        (v for v in votes if v.peer in logged and case.record.log(v.peer).first("*", v.at)), None
+    )
 
 
 def _unanswered(case: Incident, request: LogEvent | None) -> bool:
@@ -376,7 +379,8 @@ def _back_in_touch(case: Incident) -> float:
             for log in logs
             for e in log.all("reached backs_up", case.elected, case.until, case.old)
         ]
-        if case.won.kind != "won":
+        contact = signs[0].at if signs else case.elected + case.timeout
+        if case.won.kind != "won" or case.record.has_gap(case.new, case.elected, contact):
             # Only the winner's log shows when contact was restored, but that log is missing for
             # this election. Assume that the old leader was reachable at the time of the election.
             return case.elected

@@ -117,9 +117,9 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
         return "lines are missing"
     if form is HASHICORP:
         # Only the leader is sure to log a change, and it does so even at level WARN.
-        heartbeats = (e for e in record.all("link") if "equestVote" not in e.text)
-        if leading := [*record.all(f"{leads} reached"), *heartbeats]:
-            last = max(leading, key=lambda event: event.at)
+        # Failed heartbeats prove nothing, as a former leader may go on sending them.
+        if leading := record.all(f"{leads} reached"):
+            last = leading[-1]
             ends = record.all("stop died", last.at - 1e-6)
             if any(end.member in (last.member, "") or not last.member for end in ends):
                 return "the member that wrote a leader's lines was stopped"

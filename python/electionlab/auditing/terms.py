@@ -99,6 +99,11 @@ def ballot(event: LogEvent) -> tuple[int, ...]:
     return (fields.get("state") == "LEADING", *numbers)
 
 
+def log_terms(event: LogEvent) -> list[int]:
+    """The terms of the last entries in an etcd line about a vote. The candidate's comes last."""
+    return [int(term) for term in _LOG_TERM.findall(event.text)]
+
+
 def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
     """Returns a ZooKeeper member's final vote in an election, from the votes that it received."""
     cast = [(ballot(vote), vote) for vote in votes]
@@ -140,6 +145,8 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
             # epoch is lower than expected, the member never synced with this leader. In that case,
             # record 0 (unknown).
             epoch = min(ballot(own[0])[2], 2**32)
+            if epoch > follows.term:
+                follows.peer = ""  # Lines may be missing, and that epoch may have another leader.
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
         before = log.last("follows asks", before=timeout.at)
@@ -222,7 +229,7 @@ def _had_a_past(record: ClusterLog, first: LogEvent) -> bool:
     if record.form is ZOOKEEPER:
         return True  # An epoch is used up only when a majority has joined a leader.
     # The entries in an etcd member's log carry the term of the leader that wrote them.
-    if written := [int(n) for event in before for n in _LOG_TERM.findall(event.text)]:
+    if written := [term for event in before for term in log_terms(event)]:
         return any(1 < term < first.term for term in written)
     new = any(event.kind == "candidate" and 0 < event.term <= 2 for event in before)
     return not new and first.term > _YOUNG
