@@ -117,6 +117,26 @@ def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> No
     assert 2 * right > vague + unknown > 0
 
 
+@pytest.mark.parametrize(
+    ("name", "damage", "seed"),
+    [
+        ("hashicorp-103", "several", 5),  # a wrong clock makes a running leader seem paused
+        ("hashicorp-203", "middle", 5),  # the winner's first contact with the old leader is missing
+        ("zookeeper-101", "tail", 5),  # a log ends before the old leader's votes arrive
+        ("zookeeper-202", "several", 5),  # whole epochs are missing after a follower's timeout
+        ("etcd-1201", "several", 6),  # the campaign of the member that deposed the leader is cut
+        ("hashicorp-103", "tail", 6),  # the old leader's log ends before its election
+        ("hashicorp-201", "several", 6),  # the cluster's first starts look like an outage of all
+    ],
+)
+def test_nothing_is_concluded_from_lines_that_were_cut(
+    stored: Path, name: str, damage: str, seed: int
+) -> None:
+    verdicts = {f.verdict for f in partial.score(next(stored.rglob(name)), [seed], [damage])}
+    assert verdicts
+    assert verdicts.isdisjoint(partial.MISTAKES)
+
+
 def test_mistakes_with_partial_logs_are_counted() -> None:
     whole = el.audit(example=True)
     truth = {

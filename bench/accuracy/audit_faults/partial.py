@@ -112,12 +112,12 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
             yield fault["fault"], verdict, describe([entry])
 
 
-def score(folder: Path, seeds: Iterable[int]) -> Iterator[Finding]:
+def score(folder: Path, seeds: Iterable[int], kinds: Iterable[str] = DAMAGES) -> Iterator[Finding]:
     """Audits a copy of a capture for each kind of damage and each seed, and judges the results."""
     truth = json.loads((folder / "truth.json").read_text(encoding="utf-8"))
     logs = {path.name: path.read_text(encoding="utf-8") for path in folder.glob("member*")}
     whole = audit(folder.glob("member*"))
-    for damage, seed in itertools.product(DAMAGES, seeds):
+    for damage, seed in itertools.product(kinds, seeds):
         rng = random.Random(label := f"{folder.name} {damage} {seed}")
         with tempfile.TemporaryDirectory() as copy:
             for name, text in damaged(logs, damage, rng).items():

@@ -67,6 +67,7 @@ def _restarts(case: Incident) -> list[LogEvent]:
         before_election = sum(event.at < case.elected for event in starts)
         # If the old leader was followed again, these were the starts that led to its own election.
         followed = record.all("follows", start.at, case.elected - 1 - case.slack, case.old)
+        followed = followed or record.all("timeout", start.at, case.elected, case.old)
         if len(starts) == len(nexts) and 2 * before_election > len(starts) and not followed:
             known = case.term or record.all(RUNNING, before=start.at)
             return starts if known else []

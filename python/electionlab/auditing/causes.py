@@ -496,7 +496,10 @@ def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -
         return False  # that campaign was an earlier one
     if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
         return False
-    return bool(rounds and case.covered(member)) or (case.form is ETCD and case.has_all_logs())
+    if rounds and case.covered(member):
+        return True
+    then = case.record.log(member).first("*", case.left - case.slack, case.left + 2 * case.timeout)
+    return case.form is ETCD and case.has_all_logs() and then is not None
 
 
 def _undecided(case: Incident) -> Verdict:

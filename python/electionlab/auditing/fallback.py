@@ -7,6 +7,7 @@ member's log.
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import itertools
 import re
@@ -202,12 +203,14 @@ def _hasty(case: Incident) -> bool:
         times = [e.at for e in log.all("timeout retry", *span)]
         if any(third - first < _BRIEF for first, third in zip(times, times[2:], strict=False)):
             return True
-        # The member's own log may be missing. Requests that were held up arrive all at once.
-        for peer in case.record.members if case.form is not ZOOKEEPER else ():
-            pairs = itertools.pairwise(log.all("asked", *span, peer))
-            if sum(0.02 < b.at - a.at < _BRIEF / 2 for a, b in pairs) >= 5:
-                return True
-    return False
+    # The member's own log may be missing. Requests that were held up arrive all at once.
+    links = collections.defaultdict(list)
+    for asked in case.record.all("asked", *span) if case.form is not ZOOKEEPER else ():
+        links[asked.peer, asked.member].append(asked.at)
+    return any(
+        sum(0.02 < b - a < _BRIEF / 2 for a, b in itertools.pairwise(times)) >= 5
+        for times in links.values()
+    )
 
 
 def _exited(case: Incident) -> Verdict | None:

@@ -206,6 +206,9 @@ class Incident:
     def _reaches_back(self) -> bool:
         if not self.own.events:
             return False
+        ran = self.own.last("candidate won")
+        if ran and 0 < ran.term < self.term:
+            return False  # The log ends before the member's election.
         began = self._first_line(self.old)
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 

@@ -68,9 +68,10 @@ def losses_in(
         if not _between(found, loss.at - near, loss.at + near):
             bisect.insort(found, loss, key=time_of)
     by_term = {(loss.leader, loss.term): loss for loss in found if loss.term}
+    firsts = {loss.leader: loss for loss in found[::-1] if loss.leader}
     for seen in _suspected(record, near):
         close = _between(found, seen.at - near, seen.at + near + _LATE)
-        same = by_term.get((seen.leader, seen.term))
+        same = by_term.get((seen.leader, seen.term)) or _first_loss(record, firsts, seen)
         if same := same or next((loss for loss in close if _is_same(loss, seen, near)), None):
             same.leader, same.term = same.leader or seen.leader, same.term or seen.term
             same.lines = sorted([*same.lines, *seen.lines], key=time_of)
@@ -90,6 +91,19 @@ def losses_in(
         if bare and loss.at < before.at + near:
             explained.add(id(loss))
     return [loss for loss in found if id(loss) not in explained]
+
+
+def _first_loss(record: ClusterLog, firsts: dict[str, Loss], seen: Loss) -> Loss | None:
+    """Returns the leader's own loss without a term, if only a wrong clock puts ``seen`` later.
+
+    That is so if the leader did not run again until after the term in which it was seen to lead.
+    """
+    loss = firsts.get(seen.leader)
+    if not loss or loss.term or loss.at > seen.at:
+        return None
+    ran = record.log(seen.leader).first("candidate won", loss.at)
+    whole = ran and not record.has_gap(seen.leader, loss.at, ran.at)
+    return loss if ran and whole and 0 < seen.term < ran.term else None
 
 
 def _between(losses: list[Loss], after: float, before: float) -> list[Loss]:

@@ -290,7 +290,6 @@ def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
     # If it mixes ids and addresses, it may hold a member twice, so its size says nothing.
     odd = len(known) % 2 == 1 and len({":" in member for member in known}) == 1
-    all_known = len(known) > 2 and (listed or odd)
 
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
@@ -313,12 +312,16 @@ def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     while todo:
         piece = next(filter(author, todo), None) or max(todo, key=len)
         member = author(piece) or piece[0].member
+        roles = any(e.kind in ("follower", "candidate", "leader") for e in piece)
+        # One of five members may mention just three peers, so trust that guess only where it
+        # keeps several members' changes of role from being taken for one member's.
+        all_known = len(known) > 2 and (listed or (odd and roles and not piece[0].member))
         if all_known and known <= {e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}}:
             raise ValueError(
                 f"{shown(piece[0].file, 200)}: mixes lines of several members that do not say "
                 "who wrote them; pass one file per member, or keep a prefix that names the host"
             )
-        if not member and any(e.kind in ("follower", "candidate", "leader") for e in piece):
+        if not member and roles:
             first, used = piece[0], {p[0].member for p in done}
             choices = (os.path.basename(_stem(first)), first.file, f"{first.file}:{first.line}")
             member = next((name for name in choices if name not in used), "")
@@ -373,6 +376,10 @@ def _etcd_names(record: ClusterLog) -> dict[str, str]:
 
 def _size(record: ClusterLog) -> int:
     if voters := record.all("voters"):
+        # A member that starts adds the voters one by one, and its log may end halfway through.
+        log = record.log(voters[-1].member)
+        if log.last("start", voters[-1].at - 5) and not log.first("*", voters[-1].at + 1):
+            return max(len(event.detail.split()) for event in voters[-MAX_MEMBERS:])
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
     count = len(set(record.members) - observers)

@@ -25,7 +25,7 @@ ETCD = Format(
     "etcd",
     ["etcdserver/", "| etcdserver", "etcdmain", "rafthttp", "raft.node: ", "mvcc/", "| mvcc",
      "er at term ", "date at term ", "an etcd server", "wal/wal.go", "local-member-id", "v3rpc/",
-     " etcd[", " [logterm: "],
+     " etcd[", " [logterm: ", "since quorum is not active", "| wal: "],
     r'[,{] ?\\?"local-member-id\\?": ?\\?"([0-9a-f]{1,16})',
     r"ed leader [\w ]{1,50} at term (\d+)",
     Rule("follower", " became follower at term ", "<member>~<term>"),
