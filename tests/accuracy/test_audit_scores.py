@@ -120,6 +120,7 @@ def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> No
 @pytest.mark.parametrize(
     ("name", "damage", "seed"),
     [
+        ("consul-501", "several", 5),  # the winner's log begins while it leads, on a wrong clock
         ("hashicorp-103", "several", 5),  # a wrong clock makes a running leader seem paused
         ("hashicorp-203", "middle", 5),  # the winner's first contact with the old leader is missing
         ("zookeeper-101", "tail", 5),  # a log ends before the old leader's votes arrive

@@ -86,12 +86,6 @@ def test_a_wrong_clock_does_not_list_a_loss_twice(tmp_path: Path) -> None:
     assert changes(tmp_path, a=a, b=b) == [("a", None)]
 
 
-def test_a_winner_whose_log_begins_in_office_led_after_the_others(tmp_path: Path) -> None:
-    a = [*runs(20, "a", 2), *wins(20.1, 2)]
-    b = [(19.0, NO_QUORUM), *follows(19, "b"), *runs(19.5, "b", 10), *wins(20.5, 10)]
-    assert ("a", "b") not in changes(tmp_path, a=a, b=b)
-
-
 @pytest.mark.parametrize(("step", "cause"), [(0.08, "unknown"), (0.001, "disrupted")])
 def test_rapid_vote_requests_may_come_from_too_short_a_timeout(
     step: float, cause: str, tmp_path: Path
