@@ -125,6 +125,12 @@ def doubt_about_calm(record: ClusterLog, leaders: Sequence[str]) -> str:
                 return "the member that wrote a leader's lines was stopped"
             return ""
         return "no line is from the leader"
+    for end in record.all("stop died disk_error"):
+        known = record.all(f"{leads} follows", before=end.at)[-1:]
+        leader = known and (known[0].peer if known[0].kind == "follows" else known[0].member)
+        if not known or (leader and leader == end.member):
+            who = record.called(end.member) if end.member else "a member"
+            return f"{who} stopped or failed, and may have been the leader"
     if record.all(_AT_INFO) or any(_INFO.search(event.text) for event in record.all("*")):
         return ""
     return "elections are logged at level INFO, and only warnings were understood"
@@ -149,7 +155,9 @@ def _survived(record: ClusterLog, start: LogEvent) -> bool:
         return True
     after = record.all("won follows", start.at)
     first_term = 1 if record.form is ZOOKEEPER else 2
-    new = any(0 < event.term <= first_term for event in record.all("candidate won follows"))
+    # A pre-candidate states the term before the one for which it runs.
+    terms = (e.term + (e.detail == "pre-") for e in record.all("candidate won follows") if e.term)
+    new = any(term <= first_term for term in terms)
     return new or any(0 < event.term == start.term for event in after[:1])
 
 

@@ -183,3 +183,27 @@ def test_text_after_an_address_is_not_part_of_a_members_name(tmp_path: Path) -> 
     line = "[INFO] raft: aborting pipeline replication to peer b:1    10:00:00 [INFO] nomad: done"
     audit = audit_of(log(runs(0, 9), (1, line)), tmp_path)
     assert [member.name for member in audit.members] == ["a:1", "b:1"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["received terminated signal, shutting down", "failed to save Raft hard state and entries"],
+)
+def test_the_end_of_a_member_is_calm_only_if_it_followed(line: str, tmp_path: Path) -> None:
+    usual = (0, "I | rafthttp: established a TCP streaming connection with peer b2")
+    follows = (0, "I | raft: raft.node: a1 elected leader b2 at term 2")
+    assert audit_of(log(usual, (9, line)), tmp_path).doubt
+    assert not audit_of(log(follows, (9, line)), tmp_path).doubt
+
+
+@pytest.mark.parametrize("term", [1, 2])
+def test_a_pre_vote_after_a_restart_is_not_the_first_election(term: int, tmp_path: Path) -> None:
+    lines = [
+        f"newRaft a1 [peers: [], term: {term}, commit: 4]",
+        f"a1 is starting a new election at term {term}",
+        f"a1 became pre-candidate at term {term}",
+        f"a1 became candidate at term {term + 1}",
+        f"a1 became leader at term {term + 1}",
+    ]
+    audit = audit_of(log(*enumerate(f"I | raft: {line}" for line in lines)), tmp_path)
+    assert bool(audit.changes or audit.doubt) == (term == 2)
