@@ -29,7 +29,9 @@ def warnings(record: Record) -> tuple[str, ...]:
     for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
         if not reset:
             terms = _Terms(list(events))
-            found += itertools.islice(terms.never_end(), 1)
+            # A line that could not be read may be the one that shows the leader.
+            if not record.unread.doubt:
+                found += itertools.islice(terms.never_end(), 1)
             found += itertools.islice(terms.never_stop(), 1)
     return tuple(found)
 

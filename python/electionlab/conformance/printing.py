@@ -16,6 +16,9 @@ from typing import NamedTuple
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError
 
+#: So many killed instances of a server may still be waiting for their last election timeout.
+_RECENT_KILLS = 3
+
 
 class Flaw(NamedTuple):
     """A suspected flaw of the printing.
@@ -32,12 +35,17 @@ class Flaw(NamedTuple):
 
 
 class _Case(NamedTuple):
-    """A violation in one ``cluster`` of the whole ``record``."""
+    """A violation in one ``cluster`` of the whole ``record``.
+
+    ``hidden_kills`` says that servers may have been killed and restarted without any line.
+    """
 
     record: Record
     cluster: Record
     broken: BrokenRuleError
     earlier: _EarlierTests
+    hidden_kills: bool
+    misordered: set[int]
 
 
 class FlawFinder:
@@ -48,18 +56,27 @@ class FlawFinder:
 
     def __init__(self, record: Record, guess_restarts: bool) -> None:
         self._record, self._earlier = record, _EarlierTests(record)
+        self._hidden_kills = guess_restarts and all(e.kind != "restart" for e in record.events)
         self._finders: list[Callable[[_Case], Flaw | None]] = [
             _early_lines,
             _half_changes,
+            _misordered_roles,
             _killed_servers,
             _spaced_values,
-            *([_unprinted_restarts] if guess_restarts else []),
+            *([_unprinted_restarts] if self._hidden_kills else []),
         ]
+
+    @functools.cached_property
+    def _misordered(self) -> set[int]:
+        return _misordered_lines(self._record)
 
     def flaws(self, cluster: Record, broken: BrokenRuleError) -> Iterator[Flaw]:
         """Yields the flaws of which one cluster shows signs."""
+        case = _Case(
+            self._record, cluster, broken, self._earlier, self._hidden_kills, self._misordered
+        )
         for find in self._finders:
-            if flaw := find(_Case(self._record, cluster, broken, self._earlier)):
+            if flaw := find(case):
                 yield flaw
 
 
@@ -117,6 +134,48 @@ def _half_changes(case: _Case) -> Flaw | None:
     return Flaw(cause, [cured.get(e, e) for e in case.cluster.events])
 
 
+def _misordered_roles(case: _Case) -> Flaw | None:
+    """Finds winners that show follower before they win, or candidate after it, in most elections.
+
+    A Raft that really did so would hardly work, so the lines are the likelier cause.
+    """
+    misplaced = [e for e in case.cluster.events if e.role and e.line in case.misordered]
+    if not misplaced:
+        return None
+    involved = [e for e in misplaced if e.line in (case.broken.line, case.broken.earlier)]
+    first = (involved or misplaced)[0]
+    cause = (
+        f"most winners show their roles out of order, so check that line {first.line} rightly says "
+        f"{first.role}, and print only after both the term and the role have changed"
+    )
+    cured = {e: dataclasses.replace(e, role=None) for e in misplaced}
+    return Flaw(cause, [cured.get(e, e) for e in case.cluster.events])
+
+
+def _misordered_lines(record: Record) -> set[int]:
+    """Returns the lines that `_misordered_roles` suspects, if the whole record shows the habit."""
+    terms: dict[tuple[int, str, int], list[RaftEvent]] = collections.defaultdict(list)
+    cluster = 0
+    for e in record.events:
+        cluster += e.kind == "reset"
+        if e.role and e.term and e.kind != "restart":
+            terms[cluster, e.server, e.term].append(e)
+    lines: set[int] = set()
+    won = []
+    for events in terms.values():
+        roles = [e.role for e in events]
+        ran = next((n for n, role in enumerate(roles) if role != "follower"), 0)
+        # A line with a message shows that the term came from another server.
+        odd = [e.line for e in events[:ran] if not e.message]
+        if "leader" in roles:
+            odd += [e.line for e in events[roles.index("leader") :] if e.role == "candidate"]
+            won.append(bool(odd))
+        lines.update(odd)
+    # One election shows no habit, but it is all that the first test of MIT's course has.
+    habit = 2 * sum(won) > len(won) and (len(won) > 1 or record.tested)
+    return lines if habit else set()
+
+
 def _killed_servers(case: _Case) -> Flaw | None:
     """Finds all lines that may come from an instance that the tester has killed.
 
@@ -128,7 +187,7 @@ def _killed_servers(case: _Case) -> Flaw | None:
     events = case.cluster.events
     servers, leftovers = case.earlier.before(events[0].line)
     seen = sorted([*leftovers, *events], key=lambda e: e.line)
-    suspects = _suspects(seen, servers).intersection(events)
+    suspects = _suspects(seen, servers, case.hidden_kills).intersection(events)
     if not suspects:
         return None
     involved = [e for e in suspects if e.line in (case.broken.line, case.broken.earlier)]
@@ -171,7 +230,9 @@ class _EarlierTests:
         return collections.defaultdict(_Instances, copies), list(leftovers)
 
 
-def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[RaftEvent]:
+def _suspects(
+    events: list[RaftEvent], servers: dict[str, _Instances], hidden_kills: bool = False
+) -> set[RaftEvent]:
     """Follows the instances through one cluster, and returns the lines that fit a killed one.
 
     A killed instance is cut off from the network. It can only repeat its state, or run for election
@@ -187,6 +248,7 @@ def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[Ra
     for e in events:
         s, term, election = servers[e.server], e.term or 0, (e.server, e.term)
         if e.kind == "restart":
+            s.may_have_reached(highest)
             suspects.update(s.restart(e))
         elif term:
             ran = e.role == "candidate" or (not e.role and (election in runs or not runs))
@@ -196,12 +258,15 @@ def _suspects(events: list[RaftEvent], servers: dict[str, _Instances]) -> set[Ra
             leaps = term > highest + 1
             misfit = e.role == "candidate" and (leaps or next_term[e] < term)
             wins = s.wins(e) and (election in answered or not repeats_roles)
-            if (s.may_stay(e) and not wins) or (alone and s.may_run(e, misfit)):
+            stays = s.may_stay(e) and not wins
+            if stays or (alone and (s.may_run(e, misfit) or hidden_kills)):
                 suspects.add(e)
             else:
                 s.see(e, alone)
             if not ((leaps or misfit) and e in suspects):
                 highest = max(highest, term)
+    for s in servers.values():
+        s.may_have_reached(highest)
     return suspects
 
 
@@ -216,6 +281,13 @@ class _Instances:
         self._last_lines: list[RaftEvent] = []
         #: The killed instances by term. One may print again after any time of silence.
         self._killed: dict[int, frozenset[_State]] = {}
+        #: The terms that the latest killed instances may have learnt without printing them.
+        self._unprinted: list[range] = []
+
+    def may_have_reached(self, highest: int) -> None:
+        """Notes that the living instance dies while its cluster is in the term ``highest``."""
+        if terms := range(self._shown.term + 1, highest + 1):
+            self._unprinted = [*self._unprinted, terms][-_RECENT_KILLS:]
 
     def see(self, e: RaftEvent, alone: bool) -> None:
         """Takes a line of the living instance. ``alone`` says that it needed no other server."""
@@ -241,7 +313,7 @@ class _Instances:
     def after_test(self) -> _Instances:
         """Returns a copy in which the living instance is killed too."""
         copy = _Instances()
-        copy._killed = dict(self._killed)
+        copy._killed, copy._unprinted = dict(self._killed), self._unprinted
         for state in self._living:
             copy._remember(state)
         return copy
@@ -264,6 +336,7 @@ class _Instances:
         """
         term = e.term or 0
         follows = any(old.role != "leader" for old in self._killed.get(term - 1, ()))
+        follows |= any(term - 1 in terms for terms in self._unprinted)
         if not follows and not (misfit and any(old < term for old in self._killed)):
             return False
         self._remember(state := _State(term, "candidate", e.server))
@@ -323,8 +396,6 @@ def _spaced_values(case: _Case) -> Flaw | None:
 
 def _unprinted_restarts(case: _Case) -> Flaw | None:
     """Finds a loss of state that is normal in a restart, in a log that shows no start at all."""
-    if any(e.kind == "restart" for e in case.record.events):
-        return None
     events, broken = case.cluster.events, case.broken
     if broken.rule == "term_never_decreases":
         terms: dict[str, int] = {}

@@ -23,6 +23,7 @@ from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import RULES, BrokenRuleError, OutOfStepsError, StepLimit, listed
 from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.conformance.unread import UnreadLines
+from electionlab.logs.lines import COLOUR
 from electionlab.protocols.catalog import Protocol
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import FORMAT, Trace
@@ -480,7 +481,7 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         sentence = f"at line {broken.line}, {sentence}; however, {doubt}"
         return Conformance(verdict="unknown", sentence=sentence, **about)
     evidence = {
-        number: untrusted.shown(line.decode(errors="replace").strip())
+        number: untrusted.shown(COLOUR.sub("", line.decode(errors="replace")).strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
         if number in (broken.earlier, broken.line, *broken.also)
     }

@@ -255,3 +255,49 @@ def test_hashicorps_lines_need_no_pattern(judge: Any) -> None:
                 "a: election won: term=2 tally=2")  # fmt: skip
     assert judge(*pre_vote, *won).verdict == "valid"
     assert judge(*won, *lines("c: election won: term=2 tally=2")).rule == "one_leader_per_epoch"
+
+
+@pytest.mark.parametrize(
+    "roles", ["follower candidate leader", "follower leader", "candidate leader candidate"]
+)
+def test_roles_that_most_winners_print_out_of_order_are_no_violation(
+    judge: Any, roles: str
+) -> None:
+    def won(term: int) -> str:
+        return "; ".join(f"S0 {role} term={term}" for role in roles.split())
+
+    assert judge(won(1), won(2)).verdict == judge(TITLE, starts(3), won(1)).verdict == "unknown"
+    assert judge(election(1, 1, 2), election(2, 1, 2), won(3)).verdict == "invalid"
+    assert judge(won(1), won(2), election(2, 1, 2)).rule == "one_leader_per_epoch"
+
+
+def test_a_candidate_line_that_still_shows_the_old_role_has_no_certain_term(judge: Any) -> None:
+    pattern = "line = (?P<server>\\d) (?P<role>\\w) (?P<term>\\d+) (?P<what>.*)\ncandidate = runs"
+    lines = "0 L 1 tick; 1 F 1 tick; 1 F 1 runs; 1 C 2 asks; 1 L 2 tick"
+    result = judge(lines, pattern=pattern)
+    assert result.verdict == "valid"
+    assert 3 in [lines.line for lines in result.unread]
+
+
+def test_a_killed_server_may_run_from_a_term_that_it_never_printed(judge: Any) -> None:
+    before = TITLE, starts(3), election(1, 0, 1), election(2, 0, 2), "S1 start"
+    assert judge(*before, election(3, 0, 1), "S1 candidate term=3").verdict == "unknown"
+    assert judge(*before, election(3, 0, 1), election(3, 1, 2)).verdict == "invalid"
+
+
+def test_the_tester_may_kill_servers_that_print_no_start(judge: Any) -> None:
+    lines = TITLE, election(1, 0, 1), election(2, 2, 1), "S1 candidate term=2"
+    assert judge(*lines).verdict == "unknown"
+    assert judge(*lines, missing="events").verdict == "invalid"
+    assert judge(*lines, "S0 grant term=2 to=1").verdict == "invalid"
+
+
+def test_leaders_that_were_not_read_are_not_reported_as_failed_elections(judge: Any) -> None:
+    runs = [f"S{term % 3} candidate term={term}" for term in range(1, 7)]
+    assert judge(*runs).warnings
+    assert not judge(*(f"{run}; {run[:2]} became leader" for run in runs)).warnings
+
+
+def test_evidence_is_quoted_without_colours(judge: Any) -> None:
+    result = judge("S0 \x1b[31mleader term=1\x1b[0m", "S1 leader term=1")
+    assert result.evidence[1] == "0 X S0 leader term=1"

@@ -161,12 +161,17 @@ class _Reader:
         self._names.add(server)
         if self._ignored and self._is_ignored(what):
             return
-        flaw = ""
+        flaw, reason = "", "matches no phrase"
         for word, more in self._readings(what):
             if word in ("grant", "granted", "accept") and _REFUSES.search(what[:_LONGEST_LINE]):
                 flaw = f"is read as {word!r}, but seems to report a refusal"
                 break
             fields = _groups(head) | more
+            early = word == "candidate" and _role(fields) in ("follower", "leader")
+            if early and "term" in fields and "term" not in more:
+                # The term may be the old one or the new one.
+                reason = "is printed before the role changes"
+                break
             if word == "granted" and "term" not in fields:
                 # The vote is of the candidate's current term, if the voter has said so.
                 term = self._grants.get((_name(fields.get("from", "")), server))
@@ -179,7 +184,7 @@ class _Reader:
             flaw = flaw or f"is a {word} line without {' and '.join(map(repr, lacking))}"
         wording = wording_of(what)
         flaw = flaw or _misprint(wording)
-        reason = flaw or "matches no phrase"
+        reason = flaw or reason
         if "term" in head.re.groupindex and (head["term"] or "").strip("0").isdecimal():
             reason += self._add_state(_event(line, "", _groups(head)), text)
         self._record.unread.add(line, text, reason, wording)
@@ -233,7 +238,7 @@ class _Reader:
             raise ValueError(
                 "it is neither a state trace of etcd's raft library nor a trace of electionlab, "
                 "and no line matches the pattern (the ready one expects lines like "
-                "'008258 VOTE S1 ...')"
+                "'008258 VOTE S1 ...'), so describe your lines in a file and pass it as the pattern"
             )
         record.servers = in_order(self._names.union(*(c.servers for c in record.clusters())))
         record.tested, record.leftovers = self.clusters.tested, self.clusters.leftovers
@@ -340,6 +345,10 @@ def _name(text: str) -> str:
     return untrusted.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
 
 
+def _role(fields: dict[str, str]) -> str | None:
+    return _ROLES.get(fields.get("role", "").lower().removeprefix("state"))
+
+
 def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     numbers = {}
     for name in _NUMBERS:
@@ -350,8 +359,7 @@ def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     time = _time(fields.get("time", ""))
     e = RaftEvent(line, _name(fields["server"]), "state", time, numbers.get("term"))
     e.last, e.last_term = numbers.get("last_index"), numbers.get("last_term")
-    if e.term and "role" in fields:
-        e.role = _ROLES.get(fields["role"].lower().removeprefix("state"))
+    e.role = _role(fields) if e.term else None
     if word in ("candidate", "leader"):
         e.tally = numbers.get("tally")
     if word in ("candidate", "leader") and (votes := fields.get("votes")):
