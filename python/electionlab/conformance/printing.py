@@ -164,11 +164,12 @@ def _misordered_lines(record: Record) -> set[int]:
     won = []
     for events in terms.values():
         roles = [e.role for e in events]
-        ran = next((n for n, role in enumerate(roles) if role != "follower"), 0)
+        runs = [n for n, role in enumerate(roles) if role == "candidate"]
+        end = roles.index("leader") if "leader" in roles else max(runs, default=0)
         # A line with a message shows that the term came from another server.
-        odd = [e.line for e in events[:ran] if not e.message]
+        odd = [e.line for e in events[:end] if e.role == "follower" and not e.message]
         if "leader" in roles:
-            odd += [e.line for e in events[roles.index("leader") :] if e.role == "candidate"]
+            odd += [events[n].line for n in runs if n > end]
             won.append(bool(odd))
         lines.update(odd)
     # One election shows no habit, but it is all that the first test of MIT's course has.

@@ -258,7 +258,8 @@ def test_hashicorps_lines_need_no_pattern(judge: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    "roles", ["follower candidate leader", "follower leader", "candidate leader candidate"]
+    "roles",
+    ["follower candidate leader", "candidate follower leader", "candidate leader candidate"],
 )
 def test_roles_that_most_winners_print_out_of_order_are_no_violation(
     judge: Any, roles: str
