@@ -128,6 +128,7 @@ def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> No
         ("etcd-1201", "several", 6),  # the campaign of the member that deposed the leader is cut
         ("hashicorp-103", "tail", 6),  # the old leader's log ends before its election
         ("hashicorp-201", "several", 6),  # the cluster's first starts look like an outage of all
+        ("etcd-202", "period", 7),  # logs in whole seconds end while the network is slow
     ],
 )
 def test_nothing_is_concluded_from_lines_that_were_cut(

@@ -62,6 +62,8 @@ def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
     Only the causes "isolated" and "oneway" need complete logs, because the audit infers these two
     causes from the absence of log lines.
     """
+    if verdict.cause == "oneway" and case.loss and case.loss.coarse:
+        return False  # Whole seconds hide the delays of a slow network, and no election follows.
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
     # Some logs are incomplete. Complete logs from the old and the new leader are enough if the old
