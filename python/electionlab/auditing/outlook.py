@@ -19,7 +19,7 @@ _CAMPAIGNS = "timeout retry candidate asks leaderless"
 #: The kinds of log line that end a member's campaign because it has found a leader.
 _SETTLES = {
     ETCD: "follows won",
-    HASHICORP: "follower won leader",
+    HASHICORP: "follows follower won leader",
     ZOOKEEPER: "follows won leader acquires joins follower",
 }
 #: An election that lasts this many timeouts has failed. A normal one takes one or two.
@@ -163,9 +163,13 @@ def _survived(record: ClusterLog, start: LogEvent) -> bool:
 
 def _led_on(record: ClusterLog, unrest: Sequence[LogEvent], watched: Sequence[str]) -> bool:
     """Whether a leader is seen in office after the last sign of unrest, or all the way through."""
-    last = unrest[-1].at
-    if record.all(f"{LEADS[record.form]} follows", last):
+    last, leads = unrest[-1].at, LEADS[record.form]
+    if record.all(f"{leads} follows", last):
         return True
     if any("lease is not expired" in event.text for event in record.all("asked", last)):
         return True
-    return any(record.log(member).first("*", last) for member in watched)
+    # A member that says that it has no leader does not lead, whatever it logs afterwards.
+    return any(
+        log.first("*", last) and log.all(f"{leads} leaderless")[-1].kind != "leaderless"
+        for log in map(record.log, watched)
+    )

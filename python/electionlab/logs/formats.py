@@ -94,7 +94,7 @@ _TO_PEER = r"~(?: to peer (?P<peer>\{[^}]*\}|[^ ]+:\d+))?"
 HASHICORP = Format(
     "hashicorp/raft",
     [".raft: ", "] raft: ", "]  raft: ", '"@module', " agent.server", " nomad: ", "Node at ",
-     "]  agent: ", "]  core: ", "] nomad.", "]  nomad."],
+     "]  agent: ", "]  core: ", "] nomad.", "]  nomad.", "No cluster leader"],
     r"Node at (?!\[::\]|0\.0\.0\.0)([^ ]{1,260}) \[",
     r'''(?:last-leader(?:-addr)?(?:=|\\?":)|timeout from )[\\"]*([^\s\\",}]+)''',
     Rule("follower", "ollower state", "entering [fF]~", peer="leader-id leader-address leader"),
@@ -106,6 +106,8 @@ HASHICORP = Format(
     Rule("timeout", "Heartbeat timeout ", '~(?:from "(?P<peer>[^"]*)" )?reached, starting'),
     Rule("non_voter", "stable configuration"),
     Rule("retry", "Election timeout reached, restarting election"),
+    Rule("leaderless", "No cluster leader", '(?:: |error="?)~'),
+    Rule("leaderless", "local node not active but active cluster node not found"),
     Rule("pre_vote", "pre-vote successful, starting election"),
     Rule("asked", "vote request ", "ejecting (?:pre-)?~(?:from (?P<peer>[^ ]+))?",
          peer="from candidate", detail="leader-id leader"),

@@ -37,6 +37,8 @@ _OTHER_DATE = re.compile(r"\[?\d{1,4}([-/.])(?:\d\d?|[A-Z][a-z]{2})\1\d{1,4},?")
 _OBJECT = re.compile(r'\{ ?"')
 _PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
+#: What Consul and Nomad put before an error that another server returned.
+_FORWARDED = r"(?:rpc error(?: making call)?: )*"
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
 _NOT_IN_OUTLINE = bytes(set(range(256)) - set(b"ghijklmnopqrstuvwxyz \n"))
 #: The offsets of all time zones are multiples of this many seconds (15 minutes).
@@ -114,7 +116,8 @@ def split(text: str, keyword: str, year: int) -> Line | None:
     """Parses a log line. Returns None if the line is damaged or its message lacks ``keyword``.
 
     A keyword inside quotes does not count, because quoted text may come from a client rather than
-    from the server. ``year`` is used for syslog timestamps, which have no year.
+    from the server. It does count if it is the whole value of the field "error". ``year`` is used
+    for syslog timestamps, which have no year.
     """
     try:
         text = COLOUR.sub("", text).rstrip()
@@ -185,6 +188,8 @@ def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> 
     if "MESSAGE" in fields:
         source = f"{fields.get('_HOSTNAME', 'host')} unit[{fields.get('_PID', 0)}]:"
         return split(f"{_time_in(fields)} {source} {fields['MESSAGE']}", keyword, year)
+    if "@message" in fields and re.fullmatch(_whole_error(keyword), str(fields.get("error"))):
+        fields = {**fields, "@message": f"{fields['@message']}: {keyword}"}
     # If a record has a message, its other fields may hold text from a client, and do not count.
     names = [name for name in ("log", "msg", "@message", "message") if fields.get(name)]
     name = next((name for name in names or fields if keyword in str(fields[name])), None)
@@ -204,6 +209,10 @@ def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> 
     return split(front + inner, keyword, year) if isinstance(inner, str) else None
 
 
+def _whole_error(keyword: str) -> str:
+    return _FORWARDED + re.escape(keyword)
+
+
 def _is_whole_line(name: str, message: object, keyword: str) -> bool:
     """Whether a record's message is a wrapped log line, as opposed to only the text of one."""
     if not isinstance(message, str) or (name == "message" and "=" in message):
@@ -218,6 +227,10 @@ def _is_zoned(stamp: re.Match[str]) -> bool:
 
 def _plain(text: str, keyword: str, year: int) -> Line | None:
     end = text.index(keyword)
+    if '"' in text[:end] and (field := re.search(f' error="{_whole_error(keyword)}"', text)):
+        # The field must not itself be part of a quoted text.
+        before = re.sub(r"\\.", "", text[: field.start()])
+        end = end if before.count('"') % 2 else text.index('"')
     stamps = list(_STAMP.finditer(text, 0, end)) or list(_CLOCK.finditer(text, 0, end))
     if not stamps or '"' in text[:end]:
         return None

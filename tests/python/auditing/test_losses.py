@@ -161,6 +161,30 @@ def test_a_line_from_within_an_election_is_not_calm(line: str, tmp_path: Path) -
     assert not audit_of(log((0, usual), (1, line), (2, then)), tmp_path).leaderless
 
 
+@pytest.mark.parametrize(
+    ("line", "counts"),
+    [
+        ('[ERROR] agent: Coordinate update error: error="No cluster leader"', True),
+        ("[ERR] agent: failed to sync remote state: No cluster leader", True),
+        ('[ERROR] http: request failed: path="/v1/a" error="rpc error: No cluster leader"', True),
+        ('{"@message":"failed to dequeue evaluation","error":"No cluster leader"}', True),
+        ('[ERROR] core: x: error="local node not active but active cluster node not found"', True),
+        ('[ERROR] http: request failed: error="no such key: No cluster leader"', False),
+        ('[ERROR] http: request failed: path="/ error="No cluster leader""', False),
+        ('[WARN]  core: x: error="Unexpected response code: 500 (No cluster leader)"', False),
+    ],
+)
+def test_an_error_for_lack_of_a_leader_is_not_calm(line: str, counts: bool, tmp_path: Path) -> None:
+    leads = (0, "[WARN]  raft: failed to contact: server-id=b time=500.1ms")
+    named = (0.5, '[INFO]  raft: entering leader state: leader="Node at a:1 [Leader]"')
+    later = (2, REFUSED.format("b", "i/o timeout"))
+    assert bool(audit_of(log(leads, (1, line), later), tmp_path).doubt) == counts
+    audit = audit_of(log(named, (1, line), later), tmp_path)
+    assert bool(audit.leaderless) == counts
+    found = (1.5, "[INFO]  agent.server: New leader elected: payload=b")
+    assert not audit_of(log(named, (1, line), found, later), tmp_path).leaderless
+
+
 def test_a_newly_followed_leader_is_calm_only_if_it_led_before(tmp_path: Path) -> None:
     lost = (0, "I | raft: raft.node: a1 lost leader b2 at term 8")
     follows = (1, "I | raft: raft.node: a1 elected leader b2 at term 8")
