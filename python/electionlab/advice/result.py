@@ -111,6 +111,7 @@ class Advice:
         rows: The settings that were tried, with their costs.
         tolerated_per_month: The number of needless leader changes a month that is acceptable.
         assumptions: What the numbers rest on, as sentences.
+        guesses: What stands in for the missing measurements that decide stability, as phrases.
         warnings: Reasons to distrust the numbers, and what the recommended setting would break.
         disk_problem: Why the disk needs attention before any timeout does, or "".
         vendor_rules: What the product's own documentation asks for.
@@ -123,6 +124,7 @@ class Advice:
     rows: tuple[Row, ...]
     tolerated_per_month: float
     assumptions: tuple[str, ...]
+    guesses: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     disk_problem: str = ""
     vendor_rules: tuple[VendorRule, ...] = ()
@@ -200,10 +202,14 @@ class Advice:
                 "first."
             )
         median = best.failover_median_ms.value
-        parts = [
-            f"It replaces a crashed leader in {duration(median)} "
+        claim = (
+            f"replaces a crashed leader in {duration(median)} "
             f"(p99 {duration(best.failover_p99_ms.value)}) and stays {goal}."
-        ]
+        )
+        parts = [f"It {claim}"]
+        if self.guesses:
+            assumed = "; ".join(self.guesses)
+            parts = [f"For lack of measurements, we assumed: {assumed}. If that holds, it {claim}"]
         if self.unexplained:
             parts.append("That leaves out whatever causes the changes that you observe.")
         if faster := [row for row in self.rows if 1.1 * row.failover_median_ms.value < median]:

@@ -125,6 +125,7 @@ def advise(
     advice = Advice(
         system=system, members=conditions.members, rows=rows, tolerated_per_month=tolerated,
         assumptions=tuple(filter(None, assumptions)), current=current, observed=observed,
+        guesses=tuple(_guesses(product, conditions, measured).values()),
     )  # fmt: skip
     if "fsync_ms" in measured:
         advice = dataclasses.replace(advice, disk_problem=_disk_problem(advice, conditions))
@@ -280,15 +281,26 @@ def _listed(names: Sequence[str]) -> str:
     return f"{', '.join(most)} and {last}" if most else last
 
 
+def _guesses(system: System, conditions: Conditions, measured: Collection[str]) -> dict[str, str]:
+    """Says what is assumed for each missing argument that the system's stability depends on."""
+    needed = {"pauses_per_hour": "no process pauses"}
+    if system.service:
+        needed["api_outages_per_hour"] = f"no outages of {system.service}"
+    else:
+        lossless = "" if conditions.loss else " without packet loss"
+        needed["round_trip_ms"] = f"round trips of {conditions.round_trips[1, 2]}{lossless}"
+    if system.family == "etcd":
+        needed["fsync_ms"] = f"fsyncs of {conditions.fsync}"
+    return {name: guess for name, guess in needed.items() if name not in measured}
+
+
 def _with_objections(advice: Advice, conditions: Conditions, measured: Collection[str]) -> Advice:
     """Rules out the timeouts that look stable only because the simulation lacks some knowledge."""
     system, running = SYSTEMS[advice.system], advice.running
     default_ms = _timeout_ms(system, advice.members, system.default)
     # Each entry is the shortest timeout that may be recommended, and the reason.
     limits = []
-    needed = ["pauses_per_hour", "api_outages_per_hour" if system.service else "round_trip_ms"]
-    needed += ["fsync_ms"] if system.family == "etcd" else []
-    if missing := [name for name in needed if name not in measured]:
+    if missing := list(_guesses(system, conditions, measured)):
         why = f"may work, but measure your {_listed(missing)} before you go below the default"
         limits.append((default_ms, why))
     if advice.disk_problem:

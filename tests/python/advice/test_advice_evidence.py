@@ -41,6 +41,14 @@ def test_a_slow_disk_comes_before_the_table(system: str) -> None:
 
 
 @pytest.mark.slow
+def test_the_recommendation_names_what_was_not_measured() -> None:
+    bare = advise("etcd")
+    assert len(bare.guesses) == 3
+    assert all(guess in bare.reason for guess in bare.guesses)
+    assert not advise("etcd", round_trip_ms=1, fsync_ms=2, pauses_per_hour=0).guesses
+
+
+@pytest.mark.slow
 def test_the_disk_is_not_blamed_for_pauses() -> None:
     assert advise("etcd", fsync_ms={50: 2, 99: 60}).disk_problem
     assert not advise(
