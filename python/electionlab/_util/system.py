@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import functools
 import os
 import shlex
+import signal
+import subprocess
 import sys
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from concurrent import futures
 from pathlib import Path
 from typing import Any, TypeVar
@@ -99,6 +102,103 @@ def _memory_reader(pid: int) -> Callable[[], int]:
 
     process = psutil.Process(pid)
     return lambda: process.memory_info().rss
+
+
+# --- processes ------------------------------------------------------------------------------------
+
+#: Waits for the end of its input, which comes when this process dies, and kills a process group.
+#: On Linux, it also kills the processes whose environment has the mark.
+_GUARD = 'read _; kill -9 "-$1" $(grep -ls "$2" /proc/[0-9]*/environ | cut -d/ -f3)'
+_MARK = "ELECTIONLAB_FAMILY"
+
+
+class ProcessFamily:
+    """A process and all that it starts, which never outlive this process. Not for Windows.
+
+    The members are in a session of their own, so Ctrl-C does not reach them. One that leaves the
+    session is recognized by a mark in its environment.
+
+    Attributes:
+        first: The process that runs the command.
+        pipes: The non-blocking descriptors of its standard input, output and error.
+    """
+
+    def __init__(self, command: Sequence[str], env: Mapping[str, str]) -> None:
+        import psutil
+
+        self._owner, self._mark = os.getpid(), os.urandom(8).hex()
+        self._seen = set(psutil.pids())
+        self._members: list[psutil.Process] = []
+        self._guard: subprocess.Popen[bytes] | None = None
+        self.is_closed = False
+        pipe, null = subprocess.PIPE, subprocess.DEVNULL
+        self.first = first = subprocess.Popen(
+            command, 0, env={**env, _MARK: self._mark}, start_new_session=True,
+            stdin=pipe, stdout=pipe, stderr=pipe,
+        )  # fmt: skip
+        self._files = [file for file in (first.stdin, first.stdout, first.stderr) if file]
+        try:
+            self._guard = subprocess.Popen(
+                ["/bin/sh", "-c", _GUARD, "guard", str(first.pid), self._mark], 0,
+                env={"PATH": os.defpath}, start_new_session=True,
+                stdin=pipe, stdout=null, stderr=null,
+            )  # fmt: skip
+            self.pipes = [file.fileno() for file in self._files]
+            for descriptor in self.pipes:
+                os.set_blocking(descriptor, False)
+        except BaseException:
+            self.close()
+            raise
+
+    def used_memory(self) -> int:
+        """Returns the resident memory of all members, in bytes."""
+        import psutil
+
+        self._find_new_members()
+        total = 0
+        for member in tuple(self._members):
+            try:
+                total += member.memory_info().rss
+            except psutil.Error:
+                self._members.remove(member)
+        return total
+
+    def kill(self) -> None:
+        """Kills all members. What they have written can still be read."""
+        import psutil
+
+        if self.is_closed or os.getpid() != self._owner:
+            return
+        with contextlib.suppress(OSError):
+            os.killpg(self.first.pid, signal.SIGKILL)
+        while self._find_new_members():
+            with contextlib.suppress(psutil.Error):
+                self._members.pop().kill()
+
+    def close(self) -> None:
+        """Kills all members, and closes the pipes. In a fork of this process, it does nothing."""
+        if self.is_closed or os.getpid() != self._owner:
+            return
+        self.kill()
+        self.is_closed = True
+        for file in self._files:
+            file.close()
+        if self._guard:
+            self._guard.kill()
+            self._guard.communicate()
+        self.first.wait()
+
+    def _find_new_members(self) -> bool:
+        """Looks at each new process of the machine once, and returns whether there are members."""
+        import psutil
+
+        seen, self._seen = self._seen, set(psutil.pids())
+        for pid in self._seen - seen:
+            with contextlib.suppress(psutil.Error, OSError):
+                process = psutil.Process(pid)
+                if os.getsid(pid) == self.first.pid or process.environ().get(_MARK) == self._mark:
+                    self._members.append(process)
+        return bool(self._members)
 
 
 # --- files ----------------------------------------------------------------------------------------

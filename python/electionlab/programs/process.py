@@ -1,0 +1,292 @@
+"""Runs one process of a program that may misbehave, and exchanges lines of JSON with it."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import math
+import os
+import re
+import select
+import signal
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from electionlab._util import system
+from electionlab._util.untrusted import MAX_DEPTH, check_nesting, shown
+
+#: The maximum size of one answer, in bytes.
+MAX_LINE = 8_000_000
+#: How many bytes a program may write to its standard error for one answer.
+MAX_STDERR = 32_000_000
+#: How often the memory is measured, and whether the process still runs, in seconds.
+_CHECK_S = 0.1
+_CHUNK = 65_536
+_SHOWN_LINES = 25
+_ADVICE = "print debugging output to stderr, because stdout is only for the answers"
+_AS_SQUARE = bytes.maketrans(b"{}", b"[]")
+_NOT_BRACKETS = bytes(set(range(256)) - set(b"[]{}"))
+
+
+class ProgramError(RuntimeError):
+    """Raised if a program cannot be tested, because it misbehaves.
+
+    The first line of the text is one sentence. The end of the program's standard error follows.
+
+    Attributes:
+        kind: "crash", "hang", "flood", "memory", "output" (an answer that breaks the line
+            protocol), "start" or "build".
+    """
+
+    def __init__(self, kind: str, text: str) -> None:
+        super().__init__(text)
+        self.kind = kind
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.kind, str(self))
+
+
+class Process:
+    """A running program. After any error, it has ended, and so has everything that it started.
+
+    Args:
+        command: The program and its arguments.
+        env: Environment variables to add.
+        timeout_s: How long one answer may take, in real seconds.
+        memory_mb: How much resident memory the process and its descendants may use together.
+
+    Raises:
+        ProgramError: The program cannot be started.
+    """
+
+    def __init__(
+        self,
+        command: Sequence[str],
+        env: Mapping[str, str] | None = None,
+        timeout_s: float = 10.0,
+        memory_mb: int = 1000,
+    ) -> None:
+        require_processes()
+        try:
+            self._family = system.ProcessFamily(command, {**os.environ, **(env or {})})
+        except (OSError, ValueError) as error:
+            why = _why_not_started(command[0], error)
+            raise ProgramError("start", f"cannot start {shown(command[0])}: {why}") from None
+        self._timeout_s, self._memory_mb = timeout_s, memory_mb
+        self._stdin, self._stdout, self._stderr = self._family.pipes
+        self._answers = select.poll()
+        self._answers.register(self._stdout, select.POLLIN)
+        self._check_at = time.monotonic() + _CHECK_S
+        self._request = self._stderr_tail = b""
+
+    def ask(self, line: bytes) -> dict[str, Any]:
+        """Sends a request, which has no newline, and returns the JSON object of the answer.
+
+        Raises:
+            ProgramError: The program misbehaves.
+        """
+        try:
+            if self._family.is_closed:
+                raise ValueError("the process has been closed")
+            if self._answers.poll(0) and (late := _read(self._stdout)):
+                raise self._extra_output(late)
+            self._request = line
+            unsent = self._write(line + b"\n")
+            # Most answers come at once. Debugging output can wait in its pipe, where it is free.
+            output = _read(self._stdout) if not unsent and self._answers.poll(1) else b""
+            if not output.endswith(b"\n"):
+                output = self._wait_for_line(unsent, output)
+            first, _, extra = output.partition(b"\n")
+            answer = self._parsed(first)
+            if extra:
+                raise self._extra_output(extra)
+            if time.monotonic() > self._check_at:
+                self._check_memory()
+        except BaseException:
+            self.close()
+            raise
+        return answer
+
+    def close(self) -> None:
+        """Kills the process and everything that it has started."""
+        self._family.close()
+
+    def error(self, kind: str, sentence: str) -> ProgramError:
+        """Ends the process, and returns an error that shows the end of its standard error."""
+        self._family.kill()
+        if not self._family.is_closed:
+            self._read_stderr()
+        self.close()
+        return ProgramError(kind, sentence + _excerpt(self._stderr_tail))
+
+    def _write(self, data: bytes) -> bytes:
+        """Writes as much as the pipe takes, and returns the rest."""
+        try:
+            return data[os.write(self._stdin, data) :]
+        except BlockingIOError:
+            return data
+        except BrokenPipeError:
+            return b""  # the end of the output, or the time limit, tells what has happened
+
+    def _read_stderr(self) -> int:
+        data = _read(self._stderr)
+        self._stderr_tail = (self._stderr_tail + data)[-_CHUNK:]
+        return len(data)
+
+    def _wait_for_line(self, unsent: bytes, begun: bytes) -> bytes:
+        """Sends the rest of the request, and returns the output as soon as it has a whole line."""
+        output, stderr_bytes = bytearray(begun), 0
+        deadline = time.monotonic() + self._timeout_s
+        pipes = select.poll()
+        pipes.register(self._stdout, select.POLLIN)
+        pipes.register(self._stderr, select.POLLIN)
+        if unsent:
+            pipes.register(self._stdin, select.POLLOUT)
+        new, code = begun, None
+        while b"\n" not in new:
+            if len(output) > MAX_LINE:
+                raise self._failed("flood", f"wrote a line of more than {MAX_LINE / 1e6:g} MB")
+            if stderr_bytes > MAX_STDERR:
+                raise self._failed("flood", f"wrote more than {MAX_STDERR / 1e6:g} MB to stderr")
+            # The clock is read first, so that a pause of the lab itself is not taken for a hang.
+            now = time.monotonic()
+            if now > self._check_at:
+                self._check_memory()
+                code = self._family.first.poll()  # a child may keep the pipes open after a crash
+            ready = dict(pipes.poll(1000 * _CHECK_S))
+            if self._stdin in ready and not (unsent := self._write(unsent)):
+                pipes.unregister(self._stdin)
+            if self._stderr in ready:
+                stderr_bytes += (count := self._read_stderr())
+                if not count:
+                    pipes.unregister(self._stderr)
+            new = _read(self._stdout) if self._stdout in ready else b""
+            output += new
+            if not new and (self._stdout in ready or code is not None):
+                raise self._crashed()
+            if now > deadline and b"\n" not in new:
+                raise self._hung(bytes(output))
+        return bytes(output)
+
+    def _check_memory(self) -> None:
+        self._check_at = time.monotonic() + _CHECK_S
+        if self._family.used_memory() > self._memory_mb * 1_000_000:
+            raise self._failed("memory", f"used more than {self._memory_mb} MB of memory")
+
+    def _parsed(self, line: bytes) -> dict[str, Any]:
+        try:
+            _check_nesting(line)
+            answer = _decode(line.decode())
+        except (ValueError, RecursionError) as error:
+            is_attempt = line.lstrip().startswith(b'{"')
+            why = shown(error, 200) if is_attempt else _ADVICE
+        else:
+            if type(answer) is dict:
+                return answer
+            why = _ADVICE
+        raise self.error(
+            "output",
+            f"the program answered {_quoted(self._request)} with a line that is not a JSON object, "
+            f"'{_quoted(line)}': {why}",
+        )
+
+    def _failed(self, kind: str, what: str, advice: str = "") -> ProgramError:
+        request = _quoted(self._request)
+        return self.error(kind, f"the program {what} when it was asked {request}{advice}")
+
+    def _extra_output(self, extra: bytes) -> ProgramError:
+        text = _quoted(extra.partition(b"\n")[0])
+        if not self._request:
+            return self.error("output", f"the program wrote '{text}' unasked: {_ADVICE}")
+        return self._failed("output", f"wrote a second line, '{text}',", f": {_ADVICE}")
+
+    def _hung(self, output: bytes) -> ProgramError:
+        advice = "it may be in a loop or a deadlock, or it does not flush stdout after each line"
+        if output:
+            advice = f"it wrote '{_quoted(output)}', but no newline"
+        return self._failed("hang", f"gave no answer in {self._timeout_s:g} s", f": {advice}")
+
+    def _crashed(self) -> ProgramError:
+        # The output can end before the process does, which may still be writing to stderr.
+        for _ in range(20):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                code = self._family.first.wait(_CHECK_S)
+                if code >= 0:
+                    return self._failed("crash", f"exited with code {code}")
+                name = {s.value: s.name for s in signal.Signals}.get(-code, -code)
+                return self._failed("crash", f"was ended by the signal {name}")
+            self._read_stderr()
+        return self._failed("crash", "closed its stdout")
+
+
+def require_processes() -> None:
+    """Raises ProgramError if programs cannot be tested on this system."""
+    if system.BROWSER:
+        raise ProgramError(
+            "start",
+            "Python in a browser cannot start a program, so install electionlab on your computer",
+        )
+    if system.WINDOWS:
+        raise ProgramError(
+            "start", "testing a program needs Linux or macOS, so on Windows run electionlab in WSL"
+        )
+
+
+def _why_not_started(program: str, error: Exception) -> str:
+    if isinstance(error, FileNotFoundError) and os.path.isfile(program):
+        if os.sep not in program:
+            return f"it is not on the PATH; for the file in this folder, write ./{shown(program)}"
+        return "the interpreter that its first line names does not exist"
+    if isinstance(error, FileNotFoundError):
+        return "there is no such program"
+    if os.path.isdir(program):
+        return "it is a folder"
+    why = shown(getattr(error, "strerror", None) or error)
+    if os.path.isfile(program):
+        return f"it is not executable ({why}); put its interpreter first, as in: python my_node.py"
+    return why
+
+
+def _read(pipe: int) -> bytes:
+    try:
+        return os.read(pipe, _CHUNK)
+    except BlockingIOError:
+        return b""
+
+
+def _finite(text: str) -> float:
+    if not math.isfinite(number := float(text)):
+        raise ValueError(f"{text} is not a finite number")
+    return number
+
+
+_decode = json.JSONDecoder(parse_float=_finite, parse_constant=_finite).decode
+
+
+def _check_nesting(line: bytes) -> None:
+    """Limits the depth. The exact check is slow for a long log, so a rough one comes first."""
+    brackets = line.translate(_AS_SQUARE, _NOT_BRACKETS)
+    for _ in range(MAX_DEPTH // 2):
+        if len(brackets) <= MAX_DEPTH:
+            return
+        brackets = brackets.replace(b"[]", b"")
+    check_nesting(line)
+
+
+def _quoted(line: bytes) -> str:
+    return shown(line.decode(errors="replace"), 200)
+
+
+def _excerpt(stderr: bytes) -> str:
+    """Returns the last lines of a program's standard error, to follow the sentence of an error."""
+    lines = stderr.decode(errors="replace").rstrip().splitlines()
+    if not lines:
+        return ""
+    # Go names the cause first, and then lists stacks that can be long.
+    causes = [i for i, line in enumerate(lines) if re.match("panic: |fatal error: ", line)]
+    first = max(0, min([len(lines) - _SHOWN_LINES, *causes[-1:]]))
+    kept = [shown(line.expandtabs(4), 300) for line in lines[first : first + _SHOWN_LINES]]
+    more = ["…"] if first + _SHOWN_LINES < len(lines) else []
+    return "\n  ".join(["\nThe end of its stderr:", *kept, *more])
