@@ -235,9 +235,9 @@ def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
     return [folder / f"{seed}.ndjson" for seed in range(runs)]
 
 
-def _with_bugs(folder: Path) -> Path:
-    """Builds the driver with a copy of the library, in which the variable BUG chooses a bug."""
-    source = Path(shutil.copytree(DRIVER, folder / "driver"))
+def with_bugs(program: Path, folder: Path, *tags: str) -> Path:
+    """Builds a program with a copy of the library, in which the variable BUG chooses a bug."""
+    source = Path(shutil.copytree(program, folder / program.name))
     subprocess.run([golang.compiler()[0], "mod", "vendor"], cwd=source, check=True)
     library = (source / "vendor/go.etcd.io/raft/v3").rename(source / "raft")
     shutil.rmtree(source / "vendor")
@@ -250,7 +250,7 @@ def _with_bugs(folder: Path) -> Path:
         assert text.count(place) == 1, bug
         planted = change.replace("BUG", f'(bug == "{bug}")').replace("@", place)
         (library / name).write_text(text.replace(place, planted))
-    return golang.build(source, tags=["with_tla"])
+    return golang.build(source, tags)
 
 
 def _text(runs: int, folder: Path) -> bool:
@@ -278,7 +278,7 @@ def _refused_with_gaps(records: list[list[str]], folder: Path) -> str:
 
 
 def _bugs(runs: int, folder: Path) -> bool:
-    program, caught = _with_bugs(folder), True
+    program, caught = with_bugs(DRIVER, folder, "with_tla"), True
     for bug, (rule, *_) in BUGS.items():
         results = {path: el.conform(path) for path in _drive(program, folder, runs, bug)}
         named = collections.Counter(result.rule or result.verdict for result in results.values())
