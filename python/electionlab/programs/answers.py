@@ -18,6 +18,8 @@ MAX_NESTING = 16
 
 _MAX_INT = 2**63 - 1
 _MIN_INT = -(2**63)
+#: The largest term that the engine takes, and so the limit for indexes too.
+_MAX_COUNT = 2**62
 #: Above this, a float no longer holds a time to the microsecond.
 _MAX_MS = 1e12
 _ROLES = ("follower", "candidate", "leader")
@@ -232,8 +234,8 @@ def _unknown(key: str, value: Any, known: tuple[str, ...]) -> _FieldError:
 
 
 def _check_whole(name: str, value: Any, minimum: int) -> None:
-    if type(value) is not int or not minimum <= value <= _MAX_INT:
-        raise _FieldError(name, value, f"must be a whole number from {minimum} to 2^63 - 1")
+    if type(value) is not int or not minimum <= value <= _MAX_COUNT:
+        raise _FieldError(name, value, f"must be a whole number from {minimum} to 2^62")
 
 
 def _check_bool(name: str, value: Any) -> None:

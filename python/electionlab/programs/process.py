@@ -90,7 +90,7 @@ class Process:
         try:
             if self._family.is_closed:
                 raise ValueError("the process has been closed")
-            if self._answers.poll(0) and (late := _read(self._stdout)):
+            if self._request and self._answers.poll(0) and (late := _read(self._stdout)):
                 raise self._extra_output(late)
             self._request = line
             unsent = self._write(line + b"\n")
@@ -198,8 +198,6 @@ class Process:
 
     def _extra_output(self, extra: bytes) -> ProgramError:
         text = _quoted(extra.partition(b"\n")[0])
-        if not self._request:
-            return self.error("output", f"the program wrote '{text}' unasked: {_ADVICE}")
         return self._failed("output", f"wrote a second line, '{text}',", f": {_ADVICE}")
 
     def _hung(self, output: bytes) -> ProgramError:
