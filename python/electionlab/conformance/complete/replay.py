@@ -26,7 +26,7 @@ from electionlab.conformance.record import (
 from electionlab.conformance.rules import BrokenRuleError, at, listed, no_quorum
 
 
-class _Request(NamedTuple):
+class Request(NamedTuple):
     """The request that a server is handling, with the sender's and the receiver's Raft log.
 
     ``senders`` is the sender's log when it sent the request. ``own`` and ``commit`` are the
@@ -41,7 +41,9 @@ class _Request(NamedTuple):
 
 
 @dataclasses.dataclass
-class _Server:
+class Server:
+    """What the replay knows of one server."""
+
     name: str
     storage: Storage
     term: int = 0
@@ -59,7 +61,7 @@ class _Server:
     votes: dict[int, int] = dataclasses.field(default_factory=dict)
     # The state that each disk write saves, keyed by the input line of the write.
     writes: dict[int, Disk] = dataclasses.field(default_factory=dict)
-    request: _Request | None = None
+    request: Request | None = None
     granted: set[str] = dataclasses.field(default_factory=set)
     # The granted votes and successful append replies that are in flight to this server.
     in_flight: set[Message] = dataclasses.field(default_factory=set)
@@ -72,6 +74,7 @@ class _Server:
     matched: dict[str, int] = dataclasses.field(default_factory=dict)
 
     def count(self, m: Message) -> None:
+        """Counts a reply that has arrived, if it is a vote or an acknowledgement of this term."""
         self.in_flight.discard(m)
         if m.ok and m.term == self.term:
             if m.kind == "VoteReply":
@@ -80,6 +83,7 @@ class _Server:
                 self.matched[m.sender] = max(self.matched.get(m.sender, 0), m.at or 0)
 
     def changed(self, line: int) -> None:
+        """Notes a change of the term, the vote or the log."""
         self.storage.states.append(Disk(self.term, self.vote, self.log, line))
 
 
@@ -98,7 +102,7 @@ class Replay:
         self._record, self._lenient = record, lenient
         self.excused: list[BrokenRuleError] = []
         self._quorums = spec.Quorums.of(record)
-        self._servers: dict[str, _Server] = {}
+        self._servers: dict[str, Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
         #: The history of commits. An item is added whenever the cluster's committed log grows. Each
@@ -112,8 +116,8 @@ class Replay:
                 s.role, s.led, s.first_own = "leader", s.term, s.log.last + 1 - s.commit
                 self._leaders[s.term] = name, 0
 
-    def _add(self, name: str, disk: Disk, commit: int) -> _Server:
-        s = _Server(name, Storage(disk), disk.term, disk.vote, disk.log, commit=commit)
+    def _add(self, name: str, disk: Disk, commit: int) -> Server:
+        s = Server(name, Storage(disk), disk.term, disk.vote, disk.log, commit=commit)
         s.writes = {-1: Disk(), 0: disk}
         self._servers[name] = s
         self._highest_term = max(self._highest_term, disk.term)
@@ -149,7 +153,7 @@ class Replay:
         elif e.kind != "state":
             self._other(s, e)
 
-    def _voters(self, s: _Server, back: int = 1) -> Voters | None:
+    def _voters(self, s: Server, back: int = 1) -> Voters | None:
         """Returns the voters in the server's configuration, or None if they are unknown.
 
         With ``back=2``, it returns the voters of the previous configuration.
@@ -160,7 +164,7 @@ class Replay:
 
     # --- elections --------------------------------------------------------------------------------
 
-    def _new_term(self, s: _Server, e: RaftEvent, term: int) -> None:
+    def _new_term(self, s: Server, e: RaftEvent, term: int) -> None:
         if not spec.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
         if s.role == e.role == "leader" and not spec.keeps_leading(s.term, term):
@@ -185,7 +189,7 @@ class Replay:
             s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
         s.changed(e.line)
 
-    def _grant(self, s: _Server, e: RaftEvent, to: str) -> None:
+    def _grant(self, s: Server, e: RaftEvent, to: str) -> None:
         asked = s.request
         if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
             asked = None
@@ -208,14 +212,14 @@ class Replay:
             s.vote, s.votes[s.term] = to, e.line
             s.changed(e.line)
 
-    def _new_role(self, s: _Server, e: RaftEvent, role: str) -> None:
+    def _new_role(self, s: Server, e: RaftEvent, role: str) -> None:
         if role == "leader":
             self._win(s, e)
         elif not spec.becomes(s.role, role):
             raise rules.same_term(role, s.term, s.role, s.term_line)
         s.role = role
 
-    def _win(self, s: _Server, e: RaftEvent) -> None:
+    def _win(self, s: Server, e: RaftEvent) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
         if not spec.may_share_term(first, s.name):
             raise rules.second_leader(s.term, first, line)
@@ -229,14 +233,14 @@ class Replay:
                 break
         s.led, s.first_own, s.change, s.matched = s.term, s.log.last + 1, 0, {}
 
-    def _count_votes(self, s: _Server) -> None:
+    def _count_votes(self, s: Server) -> None:
         voters = self._voters(s)
         if voters and not self._quorums.wins(s.name, voters, s.granted):
             votes = listed({s.name, *s.granted})
             description = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
-    def _needs_quorum(self, s: _Server, e: RaftEvent, count: Callable[[], None]) -> None:
+    def _needs_quorum(self, s: Server, e: RaftEvent, count: Callable[[], None]) -> None:
         """Checks that a server has a quorum by calling ``count``, which raises if it has none.
 
         In lenient mode, the recording may lack the arrival of a reply. So a failed check is
@@ -255,7 +259,7 @@ class Replay:
 
     # --- logs -------------------------------------------------------------------------------------
 
-    def _new_length(self, s: _Server, e: RaftEvent, last: int) -> None:
+    def _new_length(self, s: Server, e: RaftEvent, last: int) -> None:
         if s.role == "leader" and last < s.log.last:
             description = f"shortens its log from {s.log.last} to {last} entries while it leads"
             raise BrokenRuleError("leader_append_only", description)
@@ -274,10 +278,10 @@ class Replay:
             )
             raise BrokenRuleError("log_matching", description)
 
-    def _dropped(self, s: _Server, index: int) -> BrokenRuleError:
+    def _dropped(self, s: Server, index: int) -> BrokenRuleError:
         return rules.dropped(index, index <= s.commit, s.request.line if s.request else 0)
 
-    def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
+    def _accept(self, s: Server, e: RaftEvent) -> spec.Appended | None:
         """If a follower is handling a leader's message, applies it to the follower's log."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
@@ -307,7 +311,7 @@ class Replay:
             s.changed(e.line)
         return result
 
-    def _new_commit(self, s: _Server, e: RaftEvent, commit: int) -> None:
+    def _new_commit(self, s: Server, e: RaftEvent, commit: int) -> None:
         accepted = self._accept(s, e) if s.role != "leader" and commit > s.commit else None
         rules.check_commit(commit, s.commit, s.log.last)
         if s.role == "leader":
@@ -321,17 +325,21 @@ class Replay:
                 "commit_follows_leader", description, s.request.line if s.request else 0
             )
         s.commit = commit
+        self._committed(s, e, s.log, commit)
+
+    def _committed(self, s: Server, e: RaftEvent, own: Log, commit: int) -> None:
+        """Compares the first ``commit`` entries of ``own`` with the cluster's committed log."""
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
-        if not spec.may_both_commit(s.log.agrees(log, index)):
+        if not spec.may_both_commit(own.agrees(log, index)):
             description = f"commits a different entry {index} than server {earlier.server} did"
             raise BrokenRuleError(
                 "state_machine_safety", f"{description} {at(earlier.line)}", earlier.line
             )
         if commit > log.last:
-            self._commits.append((s.term, s.log.prefix(commit), e))
+            self._commits.append((s.term, own.prefix(commit), e))
 
-    def _count_replicas(self, s: _Server, commit: int) -> None:
+    def _count_replicas(self, s: Server, commit: int) -> None:
         voters = self._voters(s)
         s.matched[s.name] = s.log.last
 
@@ -356,7 +364,7 @@ class Replay:
 
     # --- messages ---------------------------------------------------------------------------------
 
-    def _receive(self, s: _Server, e: RaftEvent, m: Message) -> None:
+    def _receive(self, s: Server, e: RaftEvent, m: Message) -> None:
         queued = self._queued.get(m)
         if queued is None or queued.lost:
             description = f"receives a message ({m.kind}) from server {m.sender}, which "
@@ -369,10 +377,10 @@ class Replay:
                 raise broken
             self.excused.append(broken)
         self._servers[m.sender].storage.arrived(queued, e.line)
-        s.request = _Request(m, e.line, queued.log, s.log, s.commit)
+        s.request = Request(m, e.line, queued.log, s.log, s.commit)
         s.count(m)
 
-    def _send(self, s: _Server, e: RaftEvent, m: Message) -> None:
+    def _send(self, s: Server, e: RaftEvent, m: Message) -> None:
         if m.kind in FROM_LEADER and s.led != s.term:
             self._win(s, e)
         elif m.kind.endswith("Reply") and m.receiver != s.name:
@@ -387,7 +395,7 @@ class Replay:
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
-    def _false_claim(self, s: _Server, m: Message) -> str:
+    def _false_claim(self, s: Server, m: Message) -> str:
         if claim := rules.false_claim(m, s.term, max(s.commit, s.restored_commit), s.log.last):
             return claim
         index = m.at or 0
@@ -395,7 +403,7 @@ class Replay:
             return f"term {m.at_term} for entry {index}, which is from term {s.log.term_at(index)}"
         return ""
 
-    def _reply(self, s: _Server, e: RaftEvent, m: Message) -> None:
+    def _reply(self, s: Server, e: RaftEvent, m: Message) -> None:
         asked = s.request
         if asked and asked.message.term != s.term and spec.adopts(s.term, asked.message.term):
             description = (
@@ -425,7 +433,7 @@ class Replay:
 
     # --- restarts, changes of members, and what only the simulator records ------------------------
 
-    def _restart(self, s: _Server, e: RaftEvent) -> None:
+    def _restart(self, s: Server, e: RaftEvent) -> None:
         log, term, vote = None, e.term, e.vote or NOBODY
         if e.detail is not None:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
@@ -452,7 +460,7 @@ class Replay:
             s.storage.restarted(Disk(term, vote, s.log, e.line))
             self._highest_term = max(self._highest_term, term)
 
-    def _new_voters(self, s: _Server, e: RaftEvent) -> None:
+    def _new_voters(self, s: Server, e: RaftEvent) -> None:
         before, after, s.shown_voters = s.shown_voters, e.voters, e.voters
         if after is None:
             return
@@ -474,7 +482,7 @@ class Replay:
             raise broken
         self.excused.append(broken.by(s.name, e.line))
 
-    def _other(self, s: _Server, e: RaftEvent) -> None:
+    def _other(self, s: Server, e: RaftEvent) -> None:
         if e.kind == "write":
             s.writes[e.line] = s.storage.states[-1]
         elif e.kind == "change":
@@ -496,7 +504,7 @@ class Replay:
             description = f"answers a read before it has committed an entry of its term {s.term}"
             raise BrokenRuleError("read_after_own_commit", description)
 
-    def _change(self, s: _Server, e: RaftEvent) -> None:
+    def _change(self, s: Server, e: RaftEvent) -> None:
         # Raft normally forbids a leader to begin a membership change before it has committed an
         # entry of its own term. etcd is exempt, because its changes take effect only when they are
         # applied.
