@@ -186,7 +186,8 @@ def _check_apply(applied: Any) -> None:
 def _check_values(values: Any, depth: int) -> None:
     """Checks that the engine can carry everything in an object or a list."""
     is_object = type(values) is dict
-    for key, value in values.items() if is_object else enumerate(values):
+    items: Any = values.items() if is_object else enumerate(values)
+    for key, value in items:
         try:
             if is_object and not key.isascii():
                 _check_text(key)

@@ -1,8 +1,10 @@
 """A program that misbehaves gets a clear error, and leaves no process behind."""
 
 import contextlib
+import json
 import os
 import pickle
+import re
 import signal
 import subprocess
 import sys
@@ -13,6 +15,7 @@ import pytest
 from electionlab._util import system
 from electionlab.programs import process as module
 from electionlab.programs.process import Process, ProgramError
+from tests.support import ROOT
 
 pytestmark = pytest.mark.needs("posix")
 
@@ -237,3 +240,15 @@ def test_the_program_ends_when_the_lab_is_killed():
         pids = [int(pid) for pid in lab.stdout.readline().split()]
         os.killpg(lab.pid, signal.SIGKILL)
     assert_ended(pids)
+
+
+def test_the_dialogue_in_the_reference_is_real():
+    page = (ROOT / "docs/reference/line_protocol.md").read_text(encoding="utf-8")
+    exchanges = re.findall(r"^> (.*?)^< (.*?)^(?=[>`])", page, re.MULTILINE | re.DOTALL)
+    assert exchanges
+    command = [sys.executable, ROOT / "tests/python/programs/raft.py"]
+    with contextlib.closing(Process(command)) as process:
+        for request, shown in exchanges:
+            answer = process.ask(request.replace("\n", "").encode())
+            assert json.loads(shown).items() <= answer.items()
+            assert answer.keys() & {"send", "store", "apply"} <= json.loads(shown).keys()
