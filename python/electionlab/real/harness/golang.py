@@ -21,10 +21,10 @@ from electionlab.real.harness.install import NotInstalledError, cache_folder
 PROGRAMS = Path(__file__).with_name("programs")
 #: Compiler flags that turn off inlining and debug information. The Go programs mostly wait for
 #: timers and messages, so a fast build matters more than fast code.
-_FAST_BUILD = ("-gcflags=all=-l -dwarf=false", "-ldflags=-s -w")
+FAST_BUILD = ("-gcflags=all=-l -dwarf=false", "-ldflags=-s -w")
 MIN_VERSION = (1, 26)
 #: With these settings, Go downloads no other toolchain and needs no C compiler.
-_SETTINGS = {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0"}
+SETTINGS = {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0"}
 
 
 def compiler() -> tuple[str, str]:
@@ -41,7 +41,7 @@ def compiler() -> tuple[str, str]:
     if go is None:
         raise NotInstalledError(f"Go is not on the PATH. {remedy}")
     done = subprocess.run(
-        [go, "version"], env=os.environ | _SETTINGS, stdin=subprocess.DEVNULL,
+        [go, "version"], env=os.environ | SETTINGS, stdin=subprocess.DEVNULL,
         capture_output=True, text=True, check=False,
     )  # fmt: skip
     match = re.search(r"\bgo((\d+)\.(\d+)\S*)", done.stdout)
@@ -73,8 +73,8 @@ def build(source: Path, tags: Sequence[str] = ()) -> Path:
         draft = Path(scratch, "program")
         options = ["-mod=readonly", "-trimpath", "-buildvcs=false", f"-tags={','.join(tags)}"]
         done = subprocess.run(
-            [go, "build", *options, *_FAST_BUILD, "-o", str(draft)],
-            cwd=source, env={"GOGC": "400", **os.environ, **_SETTINGS}, stdin=subprocess.DEVNULL,
+            [go, "build", *options, *FAST_BUILD, "-o", str(draft)],
+            cwd=source, env={"GOGC": "400", **os.environ, **SETTINGS}, stdin=subprocess.DEVNULL,
             capture_output=True, text=True, check=False,
         )  # fmt: skip
         if done.returncode:
