@@ -328,11 +328,14 @@ void bind_cluster(py::module_& m) {
         .def(
             "_python_state",
             [](const Cluster& c, const py::object& node) {
-                return python_state(c.state(check_node(c, node)));
+                return python_state(c, check_node(c, node));
             },
             py::arg("node"),
             "Copies of the disk, durable disk and memory of a node whose protocol is written in "
             "Python.")
+        .def(
+            "_history", [](const Cluster& c) { return python_history(c.history_variable()); },
+            "The history variable of a protocol that is written in Python, or None.")
         .def(
             "view",
             [](const Cluster& c, const py::object& node) {

@@ -56,7 +56,11 @@ struct ChosenProtocol {
 };
 
 /// Returns copies of a Python protocol's node state, under the keys "disk", "durable" and "memory".
-pybind11::dict python_state(const NodeState& state);
+/// If the cluster has a workload, these are the election protocol's parts.
+pybind11::dict python_state(const Cluster& cluster, NodeId node);
+
+/// Returns the Python object that the value of a history variable holds, or None for null.
+pybind11::object python_history(const void* history);
 
 /// Returns the protocol that `protocol` refers to. The argument is either the name of a protocol or
 /// an `electionlab.UserProtocol`. Any other object throws `InvalidArgument`.

@@ -56,6 +56,11 @@ class AnyProtocol {
         bool side_effects = false;
         /// The protocol replicates a log.
         bool log = false;
+        /// The protocol keeps a history variable. This requires `properties`.
+        bool history = false;
+        /// The protocol does not declare whether or what its handlers draw, so only `draws_made`
+        /// tells that a handler has drawn. This requires `randomness` and `counted_draws`.
+        bool undeclared_draws = false;
     };
     /// The number of bytes that the caller of `make_context` must provide for the context.
     static constexpr std::size_t context_size = sizeof(Context<int>);
@@ -152,6 +157,9 @@ class AnyProtocol {
                                                           const AllStates& states,
                                                           std::span<const View> views,
                                                           NodeId members) const = 0;
+    /// Gives `history` its next value after an event at `node`, before the properties are checked.
+    virtual void update_history(HistoryVariable& /*history*/, NodeId /*node*/,
+                                const AllStates& /*states*/, std::span<const View>) const {}
     /// Explains why the live nodes cannot elect a leader. Returns nullopt if the protocol offers no
     /// explanation of its own.
     [[nodiscard]] virtual std::optional<std::string> why_no_leader(

@@ -99,7 +99,7 @@ EL_SMALL void add_countdown(Value::Dict& value, const std::optional<Countdown>& 
 }
 
 EL_SMALL Sign default_sign(const ShownField& message) {
-    for (const char* name : {"granted", "accepted", "ok", "success"}) {
+    for (const char* name : {"granted", "vote_granted", "accepted", "ok", "success"}) {
         if (const auto* answer = message[name].value().get_if<bool>()) {
             return *answer ? Sign::yes : Sign::no;
         }

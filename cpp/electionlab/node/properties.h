@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -43,14 +44,23 @@ struct Change {
     bool observable = true;
 };
 
+/// A history variable (Abadi and Lamport, "The existence of refinement mappings", 1991). It records
+/// what has happened in a run, for properties to read. No handler sees it, so it cannot change the
+/// run. Its value is immutable, so copies of a simulation share it. It starts as null.
+using HistoryVariable = std::shared_ptr<const void>;
+
 /// Gives access to the type-erased states of all nodes, including services. It does not own the
 /// states.
 class AllStates {
  public:
     /// Uses states that are stored in one array. `first` points to node 1's state, and consecutive
     /// states are `stride` bytes apart.
-    AllStates(const void* first, std::size_t stride, Change change = {})
-        : first_(static_cast<const std::byte*>(first)), stride_(stride), change_(change) {}
+    AllStates(const void* first, std::size_t stride, Change change = {},
+              const HistoryVariable* history = nullptr)
+        : first_(static_cast<const std::byte*>(first)),
+          stride_(stride),
+          change_(change),
+          history_(history) {}
     explicit AllStates(const void* const* each) : each_(each) {}
 
     [[nodiscard]] const void* of(NodeId node) const {
@@ -69,6 +79,8 @@ class AllStates {
         return states;
     }
     [[nodiscard]] const Change& change() const { return change_; }
+    /// The run's history variable. The model checker keeps none, so there the pointer is null.
+    [[nodiscard]] const HistoryVariable* history() const { return history_; }
 
  private:
     const void* const* each_ = nullptr;
@@ -77,6 +89,7 @@ class AllStates {
     const std::byte* first_ = nullptr;
     std::size_t stride_ = 0;
     Change change_;
+    const HistoryVariable* history_ = nullptr;
 };
 
 /// The input of a safety property. It gives access to the current state and `View` (role, leader

@@ -213,11 +213,49 @@ struct Types {
     MessageType messages;
 };
 
+// A description, together with the texts and the display that it points to.
+struct DescriptionWithWorkload : Description {
+    EL_SMALL explicit DescriptionWithWorkload(const Description& election)
+        : Description(election),
+          name(std::string(about.name) + "_with_workload"),
+          title(std::string(about.title) + ", with a workload"),
+          own_display(display_with_workload(display)) {
+        about.name = name;
+        about.title = title;
+        about.max_nodes = 64;
+        display = &own_display;
+        for (auto& kind : message_kinds(
+                 std::type_identity<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>{})) {
+            messages.push_back(std::move(kind));
+        }
+        for (const char* timer : {"next_job", "write"}) {
+            timers.emplace_back(timer);
+            per_peer.push_back(false);
+        }
+        const auto wrap = [](std::vector<FieldInfo>& inner, std::vector<FieldInfo> own) {
+            own.insert(own.begin(), {"election", FieldType::record, {}, std::move(inner)});
+            inner = std::move(own);
+        };
+        wrap(disk, field_infos<OwnDisk>());
+        wrap(memory, field_infos<OwnMemory>());
+        for (OptionInfo& option : option_infos<WorkOptions>()) {
+            options.push_back(std::move(option));
+        }
+        invariants.emplace_back("tokens accepted never decrease");
+        invariants.emplace_back("a replaced leader no longer writes");
+    }
+
+    std::string name;
+    std::string title;
+    Display own_display;
+};
+
 class WithWorkload final : private Types, public AnyProtocol {
     using WithWorkloadContext = Context<OptionsWithWorkload>;
 
  public:
-    explicit WithWorkload(const AnyProtocol& election)
+    WithWorkload(const AnyProtocol& election, std::shared_ptr<const Description> description,
+                 std::shared_ptr<const AnyProtocol> owned = {})
         : Types(election),
           AnyProtocol(disks, memories, messages,
                       CombinedType<OwnDisk>::own_size + election.node_type().memory_at(),
@@ -225,25 +263,21 @@ class WithWorkload final : private Types, public AnyProtocol {
                        .invariants = true,
                        .properties = election.has().properties,
                        .commands = election.has().commands,
+                       .counted_draws = election.has().undeclared_draws,
                        .side_effects = election.has().side_effects,
-                       .log = election.has().log}),
+                       .log = election.has().log,
+                       .history = election.has().history,
+                       .undeclared_draws = election.has().undeclared_draws}),
           election_(election),
-          description_(election.describe()),
-          name_(std::string(description_.about.name) + "_with_workload"),
-          title_(std::string(description_.about.title) + ", with a workload"),
-          next_job_(static_cast<std::uint32_t>(description_.timers.size())),
-          write_(next_job_ + 1) {
-        complete_description();
-    }
+          owned_(std::move(owned)),
+          description_(std::move(description)),
+          next_job_(static_cast<std::uint32_t>(election.describe().timers.size())),
+          write_(next_job_ + 1) {}
 
-    const Description& describe() const override { return *lasting_; }
+    const Description& describe() const override { return *description_; }
     EL_SMALL std::shared_ptr<const AnyProtocol> with_timeout_policy(
         const std::shared_ptr<const AnyTimeoutPolicy>& policy) const override {
-        auto election = election_.with_timeout_policy(policy);
-        const auto variant = std::make_shared<WithWorkload>(*election);
-        variant->owned_ = std::move(election);
-        variant->lasting_ = lasting_;
-        return variant;
+        return with_workload(election_.with_timeout_policy(policy), description_);
     }
     std::vector<ActorKind> actors(const void* options, NodeId members) const override {
         auto kinds = election_.actors(of(options).election.get(), members);
@@ -259,10 +293,20 @@ class WithWorkload final : private Types, public AnyProtocol {
     std::shared_ptr<const void> read_options(const Value& given, NodeId nodes) const override {
         Reader all(given, "");
         Value::Dict of_election, of_work;
-        for (const OptionInfo& option : description_.options) {
+        const std::size_t first_of_work = election_.describe().options.size();
+        for (const OptionInfo& option : description_->options) {
             if (const Value& value = all.take(option.name); !value.is_null()) {
-                const bool work = &option - description_.options.data() >= first_work_option_;
+                const bool work = &option >= &description_->options[first_of_work];
                 (work ? of_work : of_election).emplace_back(option.name, value);
+            }
+        }
+        // A protocol written in Python declares no options, and checks those that it gets itself.
+        if (first_of_work == 0 && has().side_effects) {
+            for (const auto& name : given.keys()) {
+                if (std::ranges::none_of(description_->options,
+                                         [&](const OptionInfo& o) { return o.name == name; })) {
+                    of_election.emplace_back(name, all.take(name));
+                }
             }
         }
         all.finish();
@@ -378,7 +422,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return finish_input(state, in(base), effects);
     }
     void make_message(void* message, std::size_t kind, const Value& fields) const override {
-        const std::vector<KindInfo>& all = description_.messages;
+        const std::vector<KindInfo>& all = description_->messages;
         if (const std::size_t own = election_.describe().messages.size(); kind < own) {
             return election_.make_message(messages.election(message), kind, fields);
         }
@@ -433,6 +477,13 @@ class WithWorkload final : private Types, public AnyProtocol {
                                            states.inner(CombinedType<OwnDisk>::own_size),
                                            views.first(views.size() - 1), members);
     }
+    void update_history(HistoryVariable& history, NodeId node, const AllStates& states,
+                        std::span<const View> views) const override {
+        if (node != views.size()) {  // the election protocol does not know the resource
+            election_.update_history(history, node, states.inner(CombinedType<OwnDisk>::own_size),
+                                     views.first(views.size() - 1));
+        }
+    }
     Value log(const void* state, const NodeLabels& labels) const override {
         return election_.log(disks.election(state), labels);
     }
@@ -469,7 +520,9 @@ class WithWorkload final : private Types, public AnyProtocol {
     void rename(Part, void*, std::span<const NodeId>) const override {}
     bool is_symmetric(const void*) const override { return false; }
     bool is_stale(const void*, const ContextBase&, const void*) const override { return false; }
-    std::uint64_t draws_made(const void*) const override { return 0; }
+    std::uint64_t draws_made(const void* state) const override {
+        return election_.draws_made(disks.election(state));
+    }
     std::int64_t draw_range(const void*, NodeId) const override { return 0; }
 
  private:
@@ -492,35 +545,6 @@ class WithWorkload final : private Types, public AnyProtocol {
         return part == Part::disk     ? disks.election(value)
                : part == Part::memory ? memories.election(value)
                                       : messages.election(value);
-    }
-
-    void complete_description() {
-        Description& d = description_;
-        d.about.name = name_;
-        d.about.title = title_;
-        d.about.max_nodes = 64;
-        display_ = display_with_workload(d.display);
-        d.display = &display_;
-        for (auto& kind : message_kinds(
-                 std::type_identity<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>{})) {
-            d.messages.push_back(std::move(kind));
-        }
-        for (const char* timer : {"next_job", "write"}) {
-            d.timers.emplace_back(timer);
-            d.per_peer.push_back(false);
-        }
-        const auto wrap = [](std::vector<FieldInfo>& election, std::vector<FieldInfo> own) {
-            own.insert(own.begin(), {"election", FieldType::record, {}, std::move(election)});
-            election = std::move(own);
-        };
-        wrap(d.disk, field_infos<OwnDisk>());
-        wrap(d.memory, field_infos<OwnMemory>());
-        first_work_option_ = static_cast<std::ptrdiff_t>(d.options.size());
-        for (OptionInfo& option : option_infos<WorkOptions>()) {
-            d.options.push_back(std::move(option));
-        }
-        d.invariants.emplace_back("tokens accepted never decrease");
-        d.invariants.emplace_back("a replaced leader no longer writes");
     }
 
     View finish_input(void* state, const WithWorkloadContext& context,
@@ -663,23 +687,29 @@ class WithWorkload final : private Types, public AnyProtocol {
     }
 
     const AnyProtocol& election_;
-    std::shared_ptr<const AnyProtocol> owned_;  ///< owns `election_` if that has a timeout policy
-    Description description_;
-    Display display_;
-    /// Traces refer to the description after a variant with a timeout policy is gone. Such a
-    /// variant therefore uses the description of the protocol in the catalog.
-    const Description* lasting_ = &description_;
-    std::string name_;
-    std::string title_;
+    std::shared_ptr<const AnyProtocol> owned_;  ///< owns `election_` unless the catalog does
+    std::shared_ptr<const Description> description_;
     std::uint32_t next_job_;  ///< the id of the timer that starts the worker's next job
     std::uint32_t write_;     ///< the id of the timer that makes the worker write its result
-    std::ptrdiff_t first_work_option_ = 0;
 };
 
 }  // namespace
 
 std::unique_ptr<const AnyProtocol> with_workload(const AnyProtocol& election) {
-    return std::make_unique<WithWorkload>(election);
+    return std::make_unique<WithWorkload>(election, describe_with_workload(election.describe()));
+}
+
+std::shared_ptr<const Description> describe_with_workload(const Description& election) {
+    return std::make_shared<const DescriptionWithWorkload>(election);
+}
+
+std::shared_ptr<const AnyProtocol> with_workload(std::shared_ptr<const AnyProtocol> election,
+                                                 std::shared_ptr<const Description> description) {
+    return std::make_shared<const WithWorkload>(*election, std::move(description), election);
+}
+
+const void* election_disk(const void* disk) {
+    return static_cast<const std::byte*>(disk) + CombinedType<OwnDisk>::own_size;
 }
 
 }  // namespace electionlab

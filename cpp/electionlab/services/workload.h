@@ -22,4 +22,16 @@ namespace electionlab {
 /// followed by "_with_workload". `election` must outlive the result.
 std::unique_ptr<const AnyProtocol> with_workload(const AnyProtocol& election);
 
+/// Returns the description of the protocol that `with_workload` makes. It refers to the display of
+/// `election`.
+std::shared_ptr<const Description> describe_with_workload(const Description& election);
+
+/// Like the other `with_workload`, but the result owns `election`. Traces refer to a description
+/// after its protocol is gone, so the caller must keep `description` for as long as they exist.
+std::shared_ptr<const AnyProtocol> with_workload(std::shared_ptr<const AnyProtocol> election,
+                                                 std::shared_ptr<const Description> description);
+
+/// Returns the election protocol's part of a node's disk. Its part of the memory comes first.
+const void* election_disk(const void* disk);
+
 }  // namespace electionlab

@@ -113,6 +113,8 @@ class Cluster {
     [[nodiscard]] virtual Value node(NodeId node) const = 0;
     /// A node's state in the protocol's own types.
     [[nodiscard]] virtual NodeState state(NodeId node) const = 0;
+    /// The value of the protocol's history variable, or null if it has none yet.
+    [[nodiscard]] virtual const void* history_variable() const = 0;
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
     [[nodiscard]] virtual const Quorums& quorums() const = 0;

@@ -20,7 +20,10 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
             return;
         }
         simulation.run(next, 1);
-        if (!track_timers(simulation, timers)) {
+        const bool has_drawn =
+            simulation.has_.undeclared_draws &&
+            simulation.protocol_->draws_made(simulation.cell(simulation.last_.node)) > 0;
+        if (has_drawn || !track_timers(simulation, timers)) {
             return;
         }
         const Instant later =
@@ -49,7 +52,8 @@ bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
            std::all_of(config.nodes.begin(), config.nodes.end(),
                        [&](const auto& node) { return is_plain(node.second); }) &&
            config.actions.empty() && config.network.is_fault_free() &&
-           !simulation.has_.randomness && config.options.empty() &&
+           (!simulation.has_.randomness || simulation.has_.undeclared_draws) &&
+           !simulation.has_.history && config.options.empty() &&
            simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 

@@ -13,12 +13,12 @@ import numpy as np
 
 from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
-from electionlab._util.labels import Label, NamesNode, label_of
-from electionlab._util.validation import meant, whole_number
+from electionlab._util.labels import Label, NamesNode
+from electionlab._util.validation import whole_number
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.cluster.outcomes import EPOCH_WORDS, state_fields
 from electionlab.model.network import Machine, Network
+from electionlab.model.node_state import CheckedNode, find_node
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 
@@ -35,34 +35,6 @@ NEVER_MS = 4e8
 #: The simulated time between two steps of a replayed run, in ms. The value is arbitrary, because by
 #: default the model checker only orders the steps and gives them no times.
 STEP_MS = 10.0
-
-
-class CheckedNode(dict[str, Any]):
-    """The state of one node, as the checker passes it to a predicate. Do not modify it.
-
-    It is a dict with the keys node, role, leader, epoch, disk, durable, memory, log and timers
-    (those that are running). As with the nodes of a cluster, you can also write ``node.role``,
-    ``node.term``, or ``node.voted_for`` for a field of the disk or the memory. A crashed node's
-    memory is empty, or None in a Python protocol.
-    """
-
-    __slots__ = ()
-
-    def _node_label(self) -> Label:
-        label: Label = self["node"]
-        return label
-
-    def __missing__(self, name: str) -> Any:
-        fields = state_fields(self.get("disk"), self.get("memory"))
-        if name in fields:
-            return fields[name]
-        raise KeyError(f"{name!r}: {meant(name, [*self, *map(str, fields)], 'this node has')}")
-
-    def __getattr__(self, name: str) -> Any:
-        try:
-            return self["epoch" if name in EPOCH_WORDS else name]
-        except KeyError as error:
-            raise AttributeError(error.args[0]) from None
 
 
 class CheckedState(NamedTuple):
@@ -92,12 +64,7 @@ class CheckedState(NamedTuple):
         Raises:
             ValueError: There is no such node.
         """
-        label = label_of(node)
-        for found in self.nodes:
-            if found["node"] == label:
-                return found
-        labels = ", ".join(repr(found["node"]) for found in self.nodes)
-        raise ValueError(f"node={label!r}: must be one of {labels}")
+        return find_node(self.nodes, node)
 
 
 def state_of(cluster: Cluster) -> CheckedState:

@@ -23,8 +23,9 @@ from electionlab._util.progress import SearchCallback, search_progress
 from electionlab._util.validation import meant, truth, warn_direct_caller, whole_number
 from electionlab.actions import Action
 from electionlab.checker import widening
-from electionlab.checker.counterexample import CheckedNode, CheckedState, Run, in_steps, in_words
+from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
 from electionlab.checker.graph import StateGraph
+from electionlab.model.node_state import CheckedNode
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, options_by_node, own_policy
 

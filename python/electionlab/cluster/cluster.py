@@ -271,6 +271,11 @@ class Cluster(Interventions, _core.Cluster):
         options: dict[str, Any] = _core.Cluster.options(self)
         return options | {"timeout_policy": policy} if policy else options
 
+    @property
+    def history(self) -> Any:
+        """The latest result of `UserProtocol.update_history` in this run, or None."""
+        return self._history()
+
     @functools.cached_property
     def random(self) -> np.random.Generator:
         """A NumPy generator for your own random choices, which `seed` determines.

@@ -12,21 +12,7 @@ from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.validation import Named, meant
-
-# The words that protocols have for an epoch. Asking for another protocol's word gets its own error.
-EPOCH_WORDS = ("term", "ballot", "view", "group", "lease")
-
-
-def state_fields(disk: Any, memory: Any) -> dict[str, Any]:
-    """Returns the fields of a node's disk and memory by name. The disk wins if both have a name."""
-    parts = [part for part in (disk, memory) if isinstance(part, dict)]
-    # If the cluster has a `Resource`, the election protocol's fields are nested under the key
-    # "election", so search there too.
-    parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
-    fields: dict[str, Any] = {}
-    for part in parts:
-        fields |= {name: value for name, value in part.items() if name not in fields}
-    return fields
+from electionlab.model.node_state import EPOCH_WORDS, state_fields
 
 
 def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str] = ()) -> Exception:

@@ -29,13 +29,15 @@ import dataclasses
 import functools
 import inspect
 import math
-from collections.abc import Collection, Mapping, Sequence
+import random
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import (
     Label,
+    NamesNode,
     NodesArgument,
     checked_label,
     is_graph,
@@ -43,12 +45,17 @@ from electionlab._util.labels import (
     read_nodes,
 )
 from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
+from electionlab.model.network import Resource
+from electionlab.model.node_state import CheckedNode, find_node
 from electionlab.model.topology import Topology
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
+_ROLE_NAMES = tuple(_core.roles)
+#: The engine has one bit of a 64-bit word for each invariant.
+_MAX_INVARIANTS = 60
 
 
 def plain(value: Any, name: str = "state") -> Any:
@@ -184,6 +191,7 @@ class NodeContext:
         disk: Any,
         memory: Any,
         about: Any = None,
+        seed: int | None = None,
     ) -> None:
         self._protocol = protocol
         self.node = node
@@ -194,6 +202,8 @@ class NodeContext:
         self.about = about
         self.disk = disk
         self.memory = memory
+        self._seed = seed
+        self._random: random.Random | None = None
         self._persist = False
         self._expects_leader_change = False
         self._sends: list[tuple[int, int, dict[str, Any]]] = []
@@ -209,6 +219,22 @@ class NodeContext:
     def quorum(self) -> int:
         """The size of the smallest majority of the voters."""
         return (self.members - len(self._protocol.non_voters)) // 2 + 1
+
+    @property
+    def random(self) -> random.Random:
+        """A generator for this handler's random choices, which the run's seed determines.
+
+        Each node, each restart and each handler that uses it gets other numbers. Undo, fork and
+        replay repeat them. `check` tries only one outcome, and reports "draws" in ``bounds_hit``.
+
+        Raises:
+            ValueError: The caller is ``view``, which must depend only on the node's state.
+        """
+        if self._random is None:
+            if self._seed is None:
+                raise ValueError("ctx.random: must not be used in view; draw in a handler")
+            self._random = random.Random(self._seed)
+        return self._random
 
     def persist(self) -> None:
         """Writes ``self.disk`` to stable storage. The handler's messages wait for the write."""
@@ -318,15 +344,79 @@ class _NodeTable:
         raise no_such(name, label, self.labels[1 : last + 1])
 
 
+class ClusterState:
+    """The state of a cluster, as the `UserProtocol.invariants` receive it. Do not modify it.
+
+    Attributes:
+        history: The latest result of `UserProtocol.update_history`, or None.
+    """
+
+    history: Any
+
+    def __init__(self, labels: Sequence[Any], nodes: Sequence[tuple[Any, ...]]) -> None:
+        self._labels = labels
+        self._nodes = nodes
+
+    @functools.cached_property
+    def nodes(self) -> tuple[CheckedNode, ...]:
+        """The members in the sorted order of their labels, and then the services.
+
+        Each has the keys node, role, leader, epoch, disk and memory. As in `check`, disk and memory
+        are plain data: a dataclass is a dict, keys are texts, and a set is a sorted list.
+        """
+        return tuple(
+            _node(self._labels, *view, plain(disk, "disk"), plain(memory, "memory"))
+            for *view, disk, memory in self._nodes
+        )
+
+    @property
+    def leaders(self) -> list[Label]:
+        """The nodes that act as leader."""
+        return [self._labels[node[0]] for node in self._nodes if node[1] == _ROLES["leader"]]
+
+    def node(self, node: Label | NamesNode) -> CheckedNode:
+        """Returns the node with this label.
+
+        Raises:
+            ValueError: There is no such node.
+        """
+        return find_node(self.nodes, node)
+
+
+class _StateWithoutHistory(ClusterState):
+    """A state of the model checker, which many runs with different histories may reach."""
+
+    def __getattr__(self, name: str) -> Any:
+        if name != "history":
+            return object.__getattribute__(self, name)
+        raise ValueError(
+            "state.history: check merges the runs that reach the same state, so it keeps no "
+            "history; use soak, or name only the invariants that do not read it in invariants=[...]"
+        )
+
+
+def _node(
+    labels: Sequence[Any], node: int, role: int, leader: int, epoch: int, disk: Any, memory: Any
+) -> CheckedNode:
+    return CheckedNode(
+        node=labels[node],
+        role=_ROLE_NAMES[role],
+        leader=labels[leader],
+        epoch=epoch,
+        disk=disk,
+        memory=memory,
+    )
+
+
 @explained
 class UserProtocol:
     """Base class of protocols written in Python.
 
     Override the handlers, ``view`` and the class attributes. Handlers and ``view`` must be
     deterministic, so they may read only their arguments and the protocol's constant options. For
-    randomness, give a timer a range. Handlers get copies of the state, so that undo, fork and
-    replay work. If a handler draws its own random numbers, reads a real clock or keeps state in
-    ``self``, replays will differ and the protocol's traces will fail to load.
+    randomness, give a timer a range or use ``ctx.random``. Handlers get copies of the state, so
+    that undo, fork and replay work. If a handler draws other random numbers, reads a real clock or
+    keeps state in ``self``, replays will differ and the protocol's traces will fail to load.
 
     If a handler raises an exception, the `Cluster` method that ran the handler raises it too. The
     cluster stays at the previous event and can continue from there.
@@ -351,12 +441,18 @@ class UserProtocol:
         non_voters: The members that never count towards a quorum.
         fails_over: Whether a crashed leader is replaced, which decides a sweep's default
             experiment. With None, a protocol fails over if it has timers.
+        invariants: Up to 60 conditions that must always hold, by name, such as
+            ``{"one leader": lambda state: len(state.leaders) <= 1}``. Each receives a
+            `ClusterState` after every handler and every crash. One that becomes false appears in
+            ``cluster.violations``. `check` and `soak` test them too.
+        untolerated: The kinds of fault that the protocol is not meant to survive, such as
+            ``("lost disk",)``. `soak` leaves them out by default.
         message_labels: The short text that pictures write on each kind of message, such as
             ``{"Claim": "claim {id}"}``, where ``{id}`` is a field of the message. A pair of a text
             and a sign also chooses the symbol: "ask", "yes", "no", "entries" (data), "lead" (news
             of the leader), or "beat" and "ack" (routine messages). By default the text is the
-            kind, and the sign is "ask" unless a bool field ``granted``, ``accepted``, ``ok`` or
-            ``success`` says yes or no.
+            kind, and the sign is "ask" unless a bool field ``granted``, ``vote_granted``,
+            ``accepted``, ``ok`` or ``success`` says yes or no.
         shown_values: The two or three values that pictures write at a node, such as
             ``{"votes": "{memory.votes:count} of {quorum}", "voted for": "{disk.voted_for}"}``.
             ``:count`` gives the length of a list or a set. In both attributes, a placeholder for a
@@ -379,6 +475,10 @@ class UserProtocol:
     fails_over: bool | None = None
     message_labels: Mapping[str, str | tuple[str, str]] = {}
     shown_values: Mapping[str, str] = {}
+    invariants: Mapping[str, Callable[[ClusterState], bool]] = {}
+    untolerated: tuple[str, ...] = ()
+
+    _resource: Resource | None = None
 
     def __init__(self, nodes: NodesArgument) -> None:
         given = read_nodes(nodes, _core.max_nodes)
@@ -411,6 +511,7 @@ class UserProtocol:
             left -= whole_number(f"services[{kind!r}]", count, 1, left)
         self.services = dict(self.services)
         self._display()
+        self._check_invariants()
         self._node_table = _NodeTable(given, self.services)
         self._given_graph: Any = copy.deepcopy(nodes) if is_graph(nodes) else None
 
@@ -487,7 +588,66 @@ class UserProtocol:
         """
         raise NotImplementedError
 
+    def update_history(self, history: Any, node: CheckedNode) -> Any:
+        """Returns the next value of the history variable, which records what the run has done.
+
+        Override this method for invariants about the past, such as "no two nodes ever decide
+        differently". The engine calls it after every handler and every crash, before the
+        invariants, which read the result as ``state.history``. It is also `Cluster.history`.
+
+        The history belongs to the run, so it follows undo and fork, and survives crashes. Handlers
+        cannot read it, no hash includes it, and `check` does not keep it.
+
+        Args:
+            history: The previous result, or None at first. Forks share it, so do not modify it.
+            node: The node of the event: its label ``node``, and its ``role``, ``leader``,
+                ``epoch``, ``disk`` and ``memory``, which is None if the node is down. Disk and
+                memory are the objects that the handler left, so do not modify them either.
+        """
+        return history
+
+    def random_command(self, random: random.Random) -> tuple[str, dict[str, Any]]:
+        """Returns one of ``commands`` and its fields, such as ``("Write", {"value": 7})``.
+
+        If you override this method, `soak` sends such commands between its faults.
+
+        Args:
+            random: The generator from which every choice must come.
+        """
+        raise NotImplementedError
+
     # --- what the engine calls ---
+
+    def _check_invariants(self) -> None:
+        if not isinstance(self.invariants, Mapping) or len(self.invariants) > _MAX_INVARIANTS:
+            raise ValueError(
+                f"invariants={self.invariants!r}: must be a dict of at most {_MAX_INVARIANTS} "
+                "names and functions"
+            )
+        for name, holds in self.invariants.items():
+            if not (isinstance(name, str) and name and name.isprintable() and callable(holds)):
+                raise ValueError(
+                    f"invariants[{name!r}]={holds!r}: must be a function of a state, with a name "
+                    "on one line"
+                )
+
+    def _keeps_history(self) -> bool:
+        return type(self).update_history is not UserProtocol.update_history
+
+    def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
+        return self.update_history(history, _node(self._node_table.labels, *node))
+
+    def _broken_invariants(self, nodes: tuple[Any, ...], has_history: bool, history: Any) -> int:
+        """Returns a number in which bit i is set if the i-th invariant is false."""
+        kind = ClusterState if has_history else _StateWithoutHistory
+        state = kind(self._node_table.labels, nodes)
+        if has_history:
+            state.history = history
+        broken = 0
+        for bit, holds in enumerate(self.invariants.values()):
+            if not holds(state):
+                broken |= 1 << bit
+        return broken
 
     def _voting(self) -> tuple[bool, list[int]]:
         """Returns whether `has_quorum` is overridden, and the ids of the non-voters."""
@@ -592,6 +752,7 @@ class UserProtocol:
         sender: int,
         index: int,
         fields: Any,
+        seed: int,
     ) -> tuple[Any, ...]:
         labels = self._node_table.labels
         ctx = NodeContext(
@@ -604,6 +765,7 @@ class UserProtocol:
             disk,
             memory,
             labels[sender] if kind == "timer" else None,
+            seed + node,  # the checker gives all nodes the same seed
         )
         if kind == "message":
             self.on_message(ctx, labels[sender], Message(self.messages[index], fields))
@@ -616,7 +778,7 @@ class UserProtocol:
         else:
             self.on_restart(ctx)
         effects = ctx._persist, ctx._sends, ctx._timers, ctx._notes, ctx._expects_leader_change
-        return ctx.disk, ctx.memory, *effects
+        return ctx.disk, ctx.memory, *effects, ctx._random is not None
 
     def _view(
         self, node: int, members: int, actors: int, disk: Any, memory: Any

@@ -181,6 +181,9 @@ bool Handlers::has_unexplored_draws(Invocation invocation, const Outcome& first)
     if (!protocol_.has().randomness) {
         return false;
     }
+    if (protocol_.has().undeclared_draws) {
+        return first.draws > 0;
+    }
     if (choices_ > 0) {
         return first.draws > 1;
     }
