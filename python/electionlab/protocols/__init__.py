@@ -10,7 +10,7 @@ and a `Message`. A `Topology` holds the ring or graph on which a protocol runs.
 from electionlab._util.attributes import suggest_names
 from electionlab.model.timeout_policy import load_timeout_policy
 from electionlab.model.topology import Topology
-from electionlab.model.user_protocol import Message, NodeContext
+from electionlab.model.user_protocol import ClusterState, Message, NodeContext
 from electionlab.protocols.catalog import (
     PROTOCOLS,
     WITH_WORKLOAD,
@@ -23,6 +23,7 @@ from electionlab.protocols.presets import Preset
 __all__ = [
     "PROTOCOLS",
     "WITH_WORKLOAD",
+    "ClusterState",
     "Message",
     "NodeContext",
     "Preset",
