@@ -35,16 +35,33 @@ CHECKED = (
     "stale_term_rejected", "message_matches_state", *_VOTE_RULES[:2], *_LOG_RULES, *_APPLY_RULES,
 )  # fmt: skip
 
+#: The rules that a node breaks if it forgets something in a restart.
+_STORED_RULES = (
+    "one_vote_per_term", "vote_for_up_to_date_log", "acknowledged_entries_kept",
+    "no_committed_entry_lost",
+)  # fmt: skip
 _FROM_LEADER = ("AppendEntries", "Heartbeat")
 _Body = dict[str, Any]
 
 
 class _Promise(NamedTuple):
-    """The term and vote that a node's messages have committed it to, and their lines."""
+    """The term and vote that a node's messages have committed it to, and the line."""
 
     term: int = 0
     line: int = 0
     vote: str = NOBODY
+
+
+class _Write(NamedTuple):
+    """An answer's "store" and its line, with the state to return to if a crash loses it."""
+
+    stored: Any
+    line: int
+    promise: _Promise
+    log: Log
+    stable: int
+    hidden: int | None
+    commit: int
 
 
 @dataclasses.dataclass(slots=True)
@@ -56,6 +73,7 @@ class _Node:
     lacks, and a restart may lose entries that the node has neither acknowledged nor committed.
 
     Attributes:
+        started: The line of its last start.
         sure: How many entries it must have.
         stable: How many entries it must also have after a restart.
         sure_line: The last line that showed those entries.
@@ -64,11 +82,11 @@ class _Node:
         allowed: The longest log that it has had the right to commit as a leader.
         applied: The last index that it has applied since its start, or 0.
         ever_applied: The highest index that it has ever applied.
-        stores: Each "store", with the (promise, log, stable, hidden) that hold if it is lost.
     """
 
     server: Server
     promise: _Promise = dataclasses.field(default_factory=_Promise)
+    started: int = 0
     sure: int = 0
     stable: int = 0
     sure_line: int = 0
@@ -77,9 +95,7 @@ class _Node:
     allowed: Log = dataclasses.field(default_factory=Log)
     applied: int = 0
     ever_applied: int = 0
-    stores: list[tuple[Any, _Promise, Log, int, int | None]] = dataclasses.field(
-        default_factory=list
-    )
+    stores: list[_Write] = dataclasses.field(default_factory=list)
 
 
 class Judge(Replay):
@@ -132,8 +148,11 @@ class Judge(Replay):
         try:
             self._step(n, step.request, answer)
         except BrokenRuleError as broken:
-            description = broken.description.replace("server ", "node ")
-            error = BrokenRuleError(broken.rule, description, broken.earlier)
+            text = broken.description.replace("server ", "node ")
+            text = text.replace(f"it to node {step.node} ", "it to itself ")
+            if 0 < broken.earlier < n.started < self._line and broken.rule in _STORED_RULES:
+                text += f" (it restarted {at(n.started)})"
+            error = BrokenRuleError(broken.rule, text, broken.earlier)
             raise error.by(n.server.name, self._line) from None
 
     def _event(self, n: _Node, kind: str = "state", **shown: Any) -> RaftEvent:
@@ -158,7 +177,10 @@ class Judge(Replay):
         elif request["op"] == "propose":
             self._proposed.add(request["value"])
         if "store" in answer:
-            n.stores.append((answer["store"], n.promise, s.log, n.stable, n.hidden))
+            write = _Write(
+                answer["store"], self._line, n.promise, s.log, n.stable, n.hidden, s.commit
+            )
+            n.stores.append(write)
         if term < s.term or (term > s.term and leads and s.role == "leader" and self._ballots):
             self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
         sends = [(str(sent["to"]), sent["message"]) for sent in answer.get("send", ())]
@@ -183,13 +205,8 @@ class Judge(Replay):
         if answer.get("election_only"):
             self._lose_logs("the program only elects")
             self._give_up(_APPLY_RULES, "the program only elects")
-        # A write that the crash has undone takes the messages that waited for it along.
-        while n.stores and n.stores[-1][0] != stored:
-            _, n.promise, log, stable, n.hidden = n.stores.pop()
-            if self._logs:
-                s.log, n.stable = log, stable
-            if len(self._nodes) == 1:
-                self._applied.clear()
+        while n.stores and n.stores[-1].stored != stored:
+            self._undo(n, n.stores.pop())
         promised, line, vote = n.promise
         if term < promised:
             description = (
@@ -200,8 +217,17 @@ class Judge(Replay):
         if term != s.term:
             s.granted, s.led = set(), None
         s.term, s.term_line, s.role = term, self._line, "follower"
-        s.vote = vote if term == promised else NOBODY
+        s.vote, n.started = vote if term == promised else NOBODY, self._line
         n.sure, n.applied, n.heard = n.stable, 0, min(n.heard, term)
+
+    def _undo(self, n: _Node, write: _Write) -> None:
+        """Forgets what has waited for a write that is lost: messages, commits and applies."""
+        s, since = n.server, write.line
+        n.promise, n.hidden = write.promise, write.hidden
+        if self._logs:
+            s.log, n.stable, s.commit = write.log, write.stable, write.commit
+        self._commits = [c for c in self._commits if c[2].server != s.name or c[2].line < since]
+        self._applied = {i: a for i, a in self._applied.items() if a[1] != s.name or a[2] < since}
 
     # --- elections ---
 
@@ -264,7 +290,18 @@ class Judge(Replay):
         m = Message("VoteRequest", to, s.name, body["term"], at=last, at_term=last_term)
         longest, s.log = s.log, s.log.prefix(n.sure)
         s.request = Request(m, self._line, Log(), s.log, 0)
-        self._grant(s, self._event(n), to)
+        try:
+            self._grant(s, self._event(n), to)
+        except BrokenRuleError as broken:
+            if broken.rule != "vote_for_up_to_date_log":
+                raise
+            # The node may have compared the logs wrongly, or may have dropped the entry.
+            ends = f"ends with entry {last} of term {last_term}" if last else "is empty"
+            description = (
+                f"votes for node {to}, whose log {ends}, although it had entry {n.sure} of term "
+                f"{s.log.term_at(n.sure)} {at(n.sure_line)}"
+            )
+            raise BrokenRuleError(broken.rule, description, n.sure_line) from None
         s.log, s.request = longest, None
 
     # --- messages ---

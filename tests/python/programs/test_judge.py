@@ -21,7 +21,12 @@ RAFT = runpy.run_path(str(Path(__file__).with_name("raft.py")))
 
 
 def ask(term: int, index: int = 0, last_term: int = 0) -> Body:
-    return {"kind": "RequestVote", "term": term, "last_log_index": index, "last_log_term": last_term}
+    return {
+        "kind": "RequestVote",
+        "term": term,
+        "last_log_index": index,
+        "last_log_term": last_term,
+    }
 
 
 def append(term: int, after: tuple[int, int], *entries: tuple[int, Any], commit: int = 0) -> Body:

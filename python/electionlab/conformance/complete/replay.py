@@ -297,7 +297,8 @@ class Replay:
             if previous > own.last:
                 reason = f"its log ends at entry {own.last}"
             description = (
-                f"accepts what follows entry {previous} of term {m.at_term}, although {reason}"
+                f"accepts an AppendEntries that follows entry {previous} of term {m.at_term}, "
+                f"although {reason}"
             )
             raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
