@@ -1,0 +1,141 @@
+"""Keeps one process per node, and brings it into any state that it has been in."""
+
+from __future__ import annotations
+
+import collections
+import hashlib
+import json
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+from electionlab.programs.answers import checked_answer
+from electionlab.programs.process import Process, ProgramError
+from electionlab.programs.steps import Step
+
+#: How many recent steps are kept although no cluster needs them. Shrinking reuses their answers.
+_RECENT = 20_000
+#: How often a program is given to reach an earlier state again.
+_ATTEMPTS = 3
+
+_encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+
+
+class NotRepeatableError(ValueError):
+    """Raised when a run cannot go on from an earlier state, because the program now differs."""
+
+
+class Replicas:
+    """Answers requests from the record of earlier steps, and asks the program for new ones.
+
+    Attributes:
+        asked: How many requests the program has answered.
+        difference: The first sign that the program does not repeat itself, or "".
+    """
+
+    def __init__(self, launch: Callable[[], Process], nodes: int) -> None:
+        self._launch, self._nodes = launch, nodes
+        self.steps: weakref.WeakValueDictionary[int, Step] = weakref.WeakValueDictionary()
+        self._recent: collections.deque[Step] = collections.deque(maxlen=_RECENT)
+        self._processes: dict[int, Process] = {}
+        #: The step after which each node's process is.
+        self._at: dict[int, Step] = {}
+        self.asked = 0
+        self.difference = ""
+
+    def step(self, node: int, before: Step | None, request: dict[str, Any]) -> Step:
+        """Returns the step that follows ``before`` if the node gets this request.
+
+        Raises:
+            ProgramError: The program misbehaves. A crash after its first start is a step instead.
+            NotRepeatableError: The program does not reach ``before`` again.
+        """
+        line = _encode(request).encode()
+        digest = hashlib.blake2b(b"%d %b" % (before.key if before else 0, line), digest_size=7)
+        key = int.from_bytes(digest.digest(), "big")
+        step = self.steps.get(key)
+        if step is None:
+            if before is None or self._at.get(node) is not before:
+                self._return_to(node, before)
+            try:
+                answer = checked_answer(self._ask(node, line), request, node, self._nodes)
+                step = self._at[node] = Step(key, before, node, request, answer)
+            except BaseException as error:
+                self.close(node)
+                first = before is None and request["stored"] is None
+                if first or not (isinstance(error, ProgramError) and error.kind == "crash"):
+                    raise
+                last = {"role": "follower", "term": before.answer["term"] if before else 0}
+                step = Step(key, before, node, request, last, str(error))
+            self.steps[key] = step
+        self._recent.append(step)
+        return step
+
+    def _ask(self, node: int, line: bytes) -> dict[str, Any]:
+        if node not in self._processes:
+            self._processes[node] = self._launch()
+        self.asked += 1
+        return self._processes[node].ask(line)
+
+    def _return_to(self, node: int, target: Step | None) -> None:
+        """Brings the node's process to the state after ``target``, or makes it ready to start."""
+        try:
+            if target is None:
+                self._reset(node)
+                return
+            # Forks that take turns come back to the state that is now left.
+            self._save(node)
+            if any(self._replay(node, target) for _ in range(_ATTEMPTS)):
+                self._save(node)
+                return
+        except BaseException:
+            self.close(node)
+            raise
+        raise NotRepeatableError(
+            f"the program does not repeat itself, so node {node} cannot go on from an earlier "
+            f"state: {self.difference}"
+        )
+
+    def _reset(self, node: int) -> None:
+        left = self._at.pop(node, None)
+        if left is None or "restart" not in left.start.get("offers", ()):
+            self.close(node)
+
+    def _save(self, node: int) -> None:
+        step = self._at.get(node)
+        if step and step.saved is None and "save" in step.start.get("offers", ()):
+            request = {"op": "save"}
+            answer = self._ask(node, _encode(request).encode())
+            step.saved = checked_answer(answer, request, node, self._nodes)
+
+    def _replay(self, node: int, target: Step) -> bool:
+        """Repeats the steps up to ``target``, and returns whether all answers were the same."""
+        path: list[Step] = []
+        base: Step | None = target
+        while base is not None and base is not self._at.get(node) and base.saved is None:
+            path.append(base)
+            base = base.before
+        if base is None:
+            self._reset(node)
+        elif base is not self._at.get(node) and base.saved is not None:
+            self._ask(node, _encode({"op": "load", "saved": base.saved["saved"]}).encode())
+        for step in reversed(path):
+            line = _encode(step.request)
+            again = checked_answer(self._ask(node, line.encode()), step.request, node, self._nodes)
+            self._at[node] = step
+            if again != step.answer:
+                self.difference = self.difference or (
+                    f"it answered {line[:200]} with {_encode(step.answer)[:300]}, and the next "
+                    f"time with {_encode(again)[:300]}"
+                )
+                self.close(node)
+                return False
+        self._at[node] = target
+        return True
+
+    def close(self, *nodes: int) -> None:
+        """Ends the processes of these nodes, or of all. They start again when they are needed."""
+        for node in nodes or list(self._processes):
+            self._at.pop(node, None)
+            if process := self._processes.pop(node, None):
+                process.close()

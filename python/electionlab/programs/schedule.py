@@ -1,0 +1,61 @@
+"""The types that describe a test schedule and the outcome of one run of it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.programs.program import Program
+
+
+class Stall(NamedTuple):
+    """A broken rule of progress.
+
+    Attributes:
+        rule: The rule's name.
+        sentence: What the program did, without a capital or a full stop.
+        steps: What happened in the run, in a few lines.
+    """
+
+    rule: str
+    sentence: str
+    steps: tuple[str, ...]
+
+
+class Outcome(NamedTuple):
+    """The end of one run. A broken rule of safety is in the cluster's history.
+
+    Attributes:
+        cluster: The cluster at the end of the run.
+        stall: The broken rule of progress, if any.
+        missed: Why the run did not reach the situation that it is meant to test, or "".
+        warning: Something that is odd but breaks no rule, or "".
+        shrink: For a stall, returns a shorter recorded run with the same one. It stops trying when
+            its argument, a function, returns false.
+    """
+
+    cluster: Cluster
+    stall: Stall | None = None
+    missed: str = ""
+    warning: str = ""
+    shrink: Callable[[Callable[[], bool]], Outcome] | None = None
+
+
+class Schedule(NamedTuple):
+    """A way to test a program.
+
+    Attributes:
+        description: What it tries, in a few words.
+        nodes: The size of its cluster.
+        runs: How many seeds a default test gives it.
+        play: Takes the program, a seed and whether to record, and runs until the first violation.
+            The same arguments and answers give the same run.
+        needs_log: Whether it is left out for a Raft that only elects.
+    """
+
+    description: str
+    nodes: int
+    runs: int
+    play: Callable[[Program, int, bool], Outcome]
+    needs_log: bool = False
