@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"math/rand"
 	"os"
+	"path/filepath"
 	_ "unsafe"
 )
 
@@ -40,6 +41,10 @@ var seed uint64
 
 func init() {
 	os.Stdout = os.Stderr
+	// Log files of the solution must not land in the student's folder.
+	if err := os.Chdir(filepath.Dir(os.Args[0])); err != nil {
+		panic(err)
+	}
 	if In.Decode(&Start) != nil {
 		os.Exit(0)
 	}

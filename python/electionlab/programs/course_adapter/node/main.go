@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
-	"path/filepath"
 	"reflect"
 	"runtime"
 	"runtime/debug"
@@ -65,10 +64,7 @@ type disk struct {
 }
 
 type node struct {
-	raft interface {
-		Start(any) (int, int, bool)
-		GetState() (int, bool)
-	}
+	raft      interface{ GetState() (int, bool) }
 	persister interface{ ReadRaftState() []byte }
 	disk      disk
 	next      answer
@@ -125,7 +121,7 @@ func (n *node) start() {
 	made := construct.Call([]reflect.Value{
 		reflect.ValueOf(peers), reflect.ValueOf(start.Node - 1), persister, channel,
 	})
-	reflect.ValueOf(&n.raft).Elem().Set(reflect.ValueOf(made[0].Interface()))
+	n.raft = made[0].Interface().(interface{ GetState() (int, bool) })
 }
 
 // call is the solution's ClientEnd.Call.
@@ -200,8 +196,10 @@ func (n *node) send(to int, message object, rpc string) {
 }
 
 func (n *node) propose(value int) {
-	if index, _, leads := n.raft.Start(value); leads && !settings.Renumbered {
-		n.next.LastLogIndex = max(index, 0)
+	start := reflect.ValueOf(n.raft).MethodByName("Start")
+	results := start.Call([]reflect.Value{reflect.ValueOf(value)})
+	if index, leads := results[0].Int(), results[2].Bool(); leads && !settings.Renumbered {
+		n.next.LastLogIndex = max(int(index), 0)
 	}
 }
 
@@ -314,8 +312,6 @@ func main() {
 	text, err := os.ReadFile(os.Args[1])
 	must(err)
 	must(json.Unmarshal(text, &settings))
-	// Log files of the solution must not land in the student's folder.
-	must(os.Chdir(filepath.Dir(os.Args[1])))
 	// The collector would reorder the goroutines, so it runs only between two requests.
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(200 << 20)
