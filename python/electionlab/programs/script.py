@@ -291,9 +291,9 @@ class Script:
         raise MissedError("a node did not become a candidate of a new term")
 
     def canvass(self, node: int, voters: Sequence[int], rivals: Sequence[int] = ()) -> list[Sent]:
-        """Asks the voters in turn until a majority grants, and returns their replies, taken.
+        """Asks the voters in turn until a majority grants, and returns those votes, taken.
 
-        The rivals become candidates of the same term. Their requests stay in flight.
+        Refusals are delivered. The rivals become candidates of the same term. Their requests stay in flight.
         """
         for sticky in (self.sticky, True):
             self.sticky = sticky
@@ -306,8 +306,13 @@ class Script:
             votes: list[Sent] = []
             for voter in voters:
                 for request in self.matching(node, voter, ["RequestVote"])[-1:]:
-                    replies = self.deliver(request)
-                    votes += self.hold([m for m in replies if m.fields.get("vote_granted")])
+                    for reply in self.deliver(request):
+                        if reply.kind == "RequestVoteReply" and reply.fields.get(
+                            "vote_granted", True
+                        ):
+                            votes += self.hold([reply])
+                        elif reply.kind == "RequestVoteReply":
+                            self.deliver(reply)
                 if len(votes) >= len(self.nodes) // 2:
                     return votes
         raise MissedError("a candidate did not get the votes that it deserved")

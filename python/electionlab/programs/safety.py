@@ -1,0 +1,365 @@
+"""Schedules that try to break Raft's safety: directed ones from the museum, and a random walk.
+
+A schedule only leads the program into a situation, and the judge looks at every step. Where a bug
+could stay hidden inside a node, the schedule goes on until the node must show it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+
+from electionlab.programs.schedule import Schedule
+from electionlab.programs.script import (
+    FROM_LEADER,
+    VOTING,
+    MissedError,
+    Script,
+    Sent,
+    scripted,
+)
+
+#: A random walk ends after so many requests to the program, or so many moves.
+_WALK_REQUESTS, _WALK_MOVES = 1500, 120
+#: A random walk loses the messages that exceed this number.
+_WALK_IN_FLIGHT = 40
+
+
+def _cast(script: Script) -> list[int]:
+    """Returns the nodes in a random order, because a bug may depend on a node's number."""
+    return script.random.sample(script.nodes, len(script.nodes))
+
+
+def _lead(script: Script, leader: int, followers: Sequence[int]) -> None:
+    """Elects a leader, and lets it commit a value with these followers."""
+    script.elect(leader, followers)
+    script.commit(leader, followers)
+
+
+def _try_to_lead(script: Script, node: int, voters: Sequence[int]) -> None:
+    """Lets a node run for election, which shows the end of its log, and commit if it wins."""
+    with contextlib.suppress(MissedError):
+        _lead(script, node, voters)
+
+
+# --- elections ------------------------------------------------------------------------------------
+
+
+def _late_votes(script: Script) -> None:
+    """The exhibits stale-grants-counted and answers-counted."""
+    a, b, c, d, e = _cast(script)
+    # One vote in time, and one in each later term. Only votes of different terms add up.
+    first, late = script.canvass(a, [b, c])
+    script.deliver(first, keep=True)
+    script.deliver(first)
+    fresh, _ = script.canvass(a, [d, e])
+    script.deliver(late)
+    script.deliver(fresh)
+    # A whole majority arrives when the candidate is in its next term.
+    votes = script.canvass(a, [b, c])
+    script.campaign([a], [d, e])
+    for vote in votes:
+        script.deliver(vote)
+    script.wait(a)
+    # A whole majority arrives when the candidate follows another leader.
+    votes = script.canvass(a, [b, c])
+    script.elect(b, [d, e])
+    script.deliver(script.heartbeat(b, a))
+    for vote in votes:
+        script.deliver(vote)
+    script.wait(a)
+
+
+def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], None]:
+    """Returns a schedule in which a winner and a loser of one term both ask a node for its vote.
+
+    These are the exhibits from double-vote to vote-cleared-on-step-down.
+
+    Args:
+        events: What happens to the node: the request of the "winner" or of the "loser", a
+            "heartbeat" of the winner, or a "restart".
+        runs_too: Whether the node is a candidate of that term itself.
+    """
+
+    def contest(script: Script, node: int, winner: int, loser: int, voters: list[int]) -> None:
+        if runs_too:
+            votes = script.canvass(winner, voters, [loser, node])
+        else:
+            votes = script.canvass(winner, [*voters, node], [loser])
+        requests = {
+            "winner": script.take(winner, node, VOTING),
+            "loser": script.take(loser, node, VOTING),
+        }
+        script.take()
+        for event in events:
+            if event == "restart":
+                script.restart(node)
+            elif event == "heartbeat":
+                script.win(winner, votes)
+                script.deliver(script.heartbeat(winner, node))
+            else:
+                for request in requests[event][-1:]:
+                    script.deliver(request)
+        script.take()
+
+    def schedule(script: Script) -> None:
+        node, winner, loser, *voters = _cast(script)
+        contest(script, node, winner, loser, voters)
+        # Now the node has a log, and its last vote was for the loser.
+        _lead(script, winner, [*voters, loser, node])
+        _lead(script, loser, [node, *voters, winner])
+        contest(script, node, winner, loser, voters)
+        if "heartbeat" in events and script.has_log:
+            # A node that lags behind refuses the winner's no-op, so the loser's log is good enough.
+            _lead(script, winner, [*voters, loser])
+            contest(script, node, winner, loser, voters)
+
+    return schedule
+
+
+def _outdated_candidates(script: Script) -> None:
+    """The exhibits no-log-check and length-only-log-check."""
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    script.propose(a, 4)
+    script.take()
+    _lead(script, b, [c])
+    script.take()
+    _try_to_lead(script, a, [c])
+    # Now a log that ends in the right term, but is too short.
+    _lead(script, b, [c, a])
+    script.commit(b, [c])
+    script.take()
+    _try_to_lead(script, a, [c])
+
+
+# --- logs -----------------------------------------------------------------------------------------
+
+
+def _figure_8(script: Script) -> None:
+    """The exhibit commit-old-terms, with three nodes.
+
+    If a leader appends a no-op and sends all entries in one message, it never finds an old entry
+    on a majority without its own. Then a missing check of the term has no effect.
+    """
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    # With many entries, a limit on a message's size separates the first one from a no-op.
+    old = script.propose(a)
+    script.propose(a, script.random.choice([0, 2, 20]))
+    script.take()
+    script.elect(c, [b])
+    script.propose(c)
+    script.take()
+    script.elect(a, [b])
+    script.replicate(a, [b], old)
+    script.wait(a)
+    script.wait(a)
+    script.take()
+    _try_to_lead(script, c, [b])
+
+
+def _late_append(script: Script) -> None:
+    """The exhibit truncate-on-stale-append."""
+    a, b, c = _cast(script)
+    for with_entry in script.random.sample([False, True], 2):
+        _lead(script, a, [b, c])
+        if with_entry:
+            value = script.propose(a)
+            late = script.exchange(a, b, lambda m, v=value: script.covers(m, v))  # type: ignore[misc]
+        else:
+            late = script.heartbeat(a, b)
+        script.replicate(a, [b], script.propose(a, 2))
+        script.take()
+        script.deliver(late)
+        _lead(script, b, [c])
+        a, b = b, a
+    # This one comes when the follower knows of the commit, and must not take it back.
+    script.commit(a, [b, c])
+    late = script.heartbeat(a, b)
+    script.commit(a, [b], 2)
+    script.deliver(late)
+    script.commit(a, [b])
+
+
+def _late_reply(script: Script) -> None:
+    """The exhibit match-from-log-length."""
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    for with_entry in (False, True):
+        if with_entry:
+            replies = [script.acknowledgment(a, b, script.propose(a))]
+        else:
+            replies = script.hold(script.deliver(script.heartbeat(a, b)))
+        script.propose(a, 2)
+        for reply in replies:
+            script.deliver(reply, keep=True)
+            script.deliver(reply)
+        script.wait(a)
+        script.commit(a, [b, c])
+
+
+def _reply_of_an_old_term(script: Script) -> None:
+    """A leader is elected again, and must forget which entries a follower had acknowledged."""
+    a, b, c, d, e = _cast(script)
+    _lead(script, a, [b, c, d, e])
+    for is_late in script.random.sample([False, True], 2):
+        reply = script.acknowledgment(a, b, script.propose(a, 4))
+        if not is_late:
+            script.deliver(reply)
+        script.take(receiver=b)
+        script.elect(c, [d, e])
+        script.commit(c, [d, e, a])
+        script.elect(a, [d, e])
+        value = script.propose(a)
+        if is_late:
+            script.deliver(reply)
+        script.replicate(a, [d], value)
+        script.wait(a)
+        script.commit(a, [b, c, d, e])
+
+
+def _divergent_logs(script: Script) -> None:
+    """The exhibit commit-beyond-new-entries, and a heartbeat that skips the check of the log."""
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    for new_leader in script.random.sample([False, True], 2):
+        script.replicate(a, [b, c], script.propose(a))
+        script.propose(a, script.random.choice([2, 5]))
+        stale = script.hold([script.heartbeat(a, c)])
+        script.take()
+        script.elect(b, [c])
+        script.deliver(stale[0])
+        script.take(receiver=a)
+        script.commit(b, [c], 2)
+        if new_leader:
+            # A new leader assumes that all logs are like its own, so it sends no old entries.
+            script.elect(c, [b])
+            b, c = c, b
+        script.take(receiver=a)
+        script.deliver(script.heartbeat(b, a))
+        script.wait(a, 50)
+        script.commit(b, [a, c])
+        # The repaired log must be on the disk.
+        script.restart(a)
+        _lead(script, a, [b, c])
+
+
+def _restart_after_append(script: Script) -> None:
+    """The exhibit entries-not-persisted, for a follower and for a leader."""
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    for restarts_leader in script.random.sample([False, True], 2):
+        script.replicate(a, [b], script.propose(a))
+        script.take()
+        a, b = (a, b) if restarts_leader else (b, a)
+        script.restart(a)
+        script.elect(a, [c])
+        script.commit(a, [c, b])
+
+
+# --- the random walk ------------------------------------------------------------------------------
+
+
+def _walk(script: Script) -> None:
+    """Replaces leaders before they finish their work, and delivers what they left behind."""
+    draw, nodes = script.random, script.nodes
+    led = False
+    for _ in range(_WALK_MOVES):
+        if script.history.length > _WALK_REQUESTS:
+            break
+        leaders = [node for node in nodes if script.role(node) == "leader"]
+        led = led or bool(leaders)
+        leader = max(leaders, key=script.term, default=None)
+        node, *others = _cast(script)
+        move = draw.random()
+        if (leader is None and move < 0.6) or move < 0.08:
+            _contest(script, node, others)
+        elif move < 0.45 and leader is not None:
+            # Now and then it is a leader that does not know yet that it was replaced.
+            leader = draw.choice([leader, *leaders])
+            if script.has_log:
+                script.propose(leader, draw.choice([0, 1, 1, 2]))
+            script.wait(leader)
+            group = {leader, *draw.sample(nodes, draw.randint(1, len(nodes)))}
+            recent = script.in_flight[-draw.choice([2, 4, 8]) * len(nodes) :]
+            first = recent[0].number if recent else 0
+            script.settle(group, _since(first), draw.choice([1, 2, 4, 8, 16]))
+        elif move < 0.92:
+            for _ in range(draw.randint(1, 4)):
+                if script.in_flight:
+                    script.deliver(draw.choice(script.in_flight), keep=draw.random() < 0.2)
+        else:
+            script.restart(draw.choice([leader or node, script.history.step.node, node]))
+        if (excess := len(script.in_flight) - _WALK_IN_FLIGHT) > 0:
+            script.hold(draw.sample(script.in_flight, excess))
+    if not led:
+        raise MissedError("no node became the leader")
+
+
+def _since(number: int) -> Callable[[Sent], bool]:
+    return lambda message: message.number >= number
+
+
+def _contest(script: Script, node: int, others: list[int]) -> None:
+    """Lets one or two nodes time out, and a majority talk about it, perhaps not to the end."""
+    draw = script.random
+    first = script.in_flight[-1].number + 1 if script.in_flight else 0
+    voters = others[: len(others) // 2]
+    for candidate in [*draw.sample(others, draw.choice([0, 0, 1])), node]:
+        if script.role(candidate) != "leader":
+            script.wait(candidate)
+    script.settle(
+        [node, *voters],
+        lambda message: message.number >= first and message.kind not in FROM_LEADER,
+        draw.choice([1, 2, 20, 20, 20, 20]),
+    )
+
+
+def _directed(
+    description: str, nodes: int, schedule: Callable[[Script], None], *, needs_log: bool = True
+) -> Schedule:
+    return Schedule(description, nodes, 2, scripted(schedule), needs_log)
+
+
+def _election(description: str, schedule: Callable[[Script], None]) -> Schedule:
+    return Schedule(description, 5, 1, scripted(schedule))
+
+
+SCHEDULES: dict[str, Schedule] = {
+    "late-votes": _election("votes of an old term arrive late or twice", _late_votes),
+    "voter-restarts": _election(
+        "a voter restarts between two vote requests", _two_requests("winner", "restart", "loser")
+    ),
+    "candidate-restarts": _election(
+        "a candidate restarts and is asked for its vote",
+        _two_requests("restart", "loser", "winner", runs_too=True),
+    ),
+    "request-after-heartbeat": _election(
+        "a voter hears from the leader between two vote requests",
+        _two_requests("winner", "heartbeat", "loser"),
+    ),
+    "request-after-step-down": _election(
+        "a candidate steps down and is asked for its vote",
+        _two_requests("heartbeat", "loser", "winner", runs_too=True),
+    ),
+    "vote-in-known-term": _election(
+        "a node votes in a term that it already knows, and restarts",
+        _two_requests("heartbeat", "loser", "restart", "winner"),
+    ),
+    "outdated-candidates": _directed(
+        "a longer but older log asks for votes, and then a shorter one", 3, _outdated_candidates
+    ),
+    "figure-8": _directed("an entry of an old term reaches a majority", 3, _figure_8),
+    "late-append": _directed("an AppendEntries arrives after a newer one", 3, _late_append),
+    "late-reply": _directed("a reply arrives after the leader's log has grown", 3, _late_reply),
+    "old-reply": _directed(
+        "a leader is elected again after its entries were replaced", 5, _reply_of_an_old_term
+    ),
+    "divergent-logs": _directed("a heartbeat reaches a log that differs", 3, _divergent_logs),
+    "restart-after-append": _directed(
+        "a node restarts just after a commit", 3, _restart_after_append
+    ),
+    "walk-3": Schedule("random timeouts, late messages and restarts", 3, 10, scripted(_walk)),
+    "walk-5": Schedule("the same with five nodes", 5, 5, scripted(_walk)),
+}
