@@ -57,7 +57,7 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
     protocols = {cls.__name__ for cls in el.protocols.PROTOCOLS.values() if not cls.library}
     assert set(el.__all__) == protocols | {
         "Cluster", "Link", "Machine", "Network", "Quorum", "Resource", "TimeoutPolicy", "Trace",
-        "UserProtocol", "__version__",
+        "Program", "UserProtocol", "__version__",
         "advise", "audit", "check", "compare", "conform", "playground", "presets", "sweep",
     }  # fmt: skip
 
