@@ -1,0 +1,362 @@
+"""Directed runs that check when a node times out, and that it grants the votes that it should.
+
+The lab cannot see a program's timer, and a single timeout proves nothing because it is random. So
+a node gets the same kind of message again and again, and the lab watches whether it times out at
+all. A rule counts as broken only if several independent trials all agree.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import weakref
+from collections.abc import Callable
+from typing import NamedTuple
+
+from electionlab.programs.program import Program
+from electionlab.programs.schedule import Outcome, Schedule, Stall
+from electionlab.programs.script import (
+    FROM_LEADER,
+    LONG_MS,
+    VOTING,
+    MissedError,
+    Script,
+    Sent,
+    ViolationError,
+    scripted,
+)
+
+RULES = {
+    "heartbeat_resets_timer": (
+        "Every AppendEntries from the current leader resets the election timer, even if the logs "
+        "do not match."
+    ),
+    "grant_resets_timer": "A node that grants a vote resets its election timer.",
+    "refusal_keeps_timer": "A vote request that a node refuses does not reset its election timer.",
+    "stale_append_keeps_timer": (
+        "An AppendEntries of an earlier term does not reset the election timer."
+    ),
+    "follower_times_out": "A follower that hears from nobody starts an election.",
+    "candidate_retries": "A candidate whose election has no winner starts another one.",
+    "vote_free_in_new_term": "A node's vote in one term does not bind it in a later term.",
+    "vote_for_current_log": (
+        "A node that has not voted in a term grants its vote to a candidate whose log is at least "
+        "as up to date as its own."
+    ),
+}
+
+#: How many trials must all fail.
+_TRIALS = 6
+#: How many vote requests, each of a new term, a voter must refuse.
+_REFUSALS = 12
+
+
+class Timeouts(NamedTuple):
+    """The shortest and the longest of a few election timeouts that a program has shown."""
+
+    shortest_ms: float
+    longest_ms: float
+
+
+_measured: weakref.WeakKeyDictionary[Program, Timeouts] = weakref.WeakKeyDictionary()
+
+
+def timeouts(program: Program) -> Timeouts:
+    """Measures how long followers wait after a heartbeat, once for each program."""
+    if program not in _measured:
+        samples: list[float] = []
+        # The seeds are fixed, so that a run does not depend on which runs came before it.
+        for seed in range(-(-6 // (program.nodes - 1))):
+            script = Script(program, seed, record=False, step_ms=0)
+            leader, *followers = script.nodes
+            # Other runs report what goes wrong here. Without a leader, the first timeout serves.
+            with contextlib.suppress(MissedError, ViolationError):
+                script.elect(leader, followers)
+                for follower in followers:
+                    script.deliver(script.heartbeat(leader, follower))
+            with contextlib.suppress(ViolationError):
+                samples += filter(None, (_silence_ms(script, node) for node in followers))
+            if not samples:
+                break
+        samples = [max(sample, 50.0) for sample in samples] or [1000.0]
+        _measured[program] = Timeouts(min(samples), max(samples))
+    return _measured[program]
+
+
+def _silence_ms(script: Script, node: int, ms: float = 3 * LONG_MS) -> float | None:
+    """Returns after how long a node sends anything but a reply, or None if not within ``ms``."""
+    began_ms = script.clock_ms(node)
+    sent = script.wait(node, ms)
+    while sent and all(message.kind.endswith("Reply") for message in sent):
+        sent = script.wait(node, max(0.0, began_ms + ms - script.clock_ms(node)))
+    return script.clock_ms(node) - began_ms if sent else None
+
+
+def _stall(script: Script, rule: str, sentence: str, *steps: str) -> Outcome:
+    return Outcome(script.cluster, Stall(rule, sentence, steps))
+
+
+def _feed(script: Script, node: int, give: Callable[[], object], ms: float) -> tuple[int, bool]:
+    """Gives a node a message every `_gap_ms`. Returns how many, and whether it has timed out."""
+    gap_ms = _gap_ms(script)
+    for count in range(1, int(ms / gap_ms) + 2):
+        give()
+        if _silence_ms(script, node, gap_ms) is not None:
+            return count, True
+    return count, False
+
+
+def _gap_ms(script: Script) -> float:
+    """Returns an interval that is far below any election timeout, but at least one tick."""
+    shortest_ms, longest_ms = _timeouts(script)
+    tick_ms = script.cluster.node(1)["tick_ms"] or 0
+    # A little more than whole ticks keeps rounding errors from losing the tick.
+    gap_ms = max(shortest_ms / 8, longest_ms / 40, tick_ms)
+    return (gap_ms // tick_ms + 1e-3) * tick_ms if tick_ms else gap_ms
+
+
+def _timeouts(script: Script) -> Timeouts:
+    program = script.cluster.protocol
+    assert isinstance(program, Program)
+    return timeouts(program)
+
+
+def _ask(script: Script, candidate: int, voter: int) -> bool:
+    """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
+    script.campaign([candidate], [voter])
+    script.deliver(script.matching(candidate, voter, ["RequestVote"])[-1])
+    return any(reply.fields.get("vote_granted") for reply in script.take(voter, kinds=VOTING))
+
+
+# --- messages that must reset the timer ---
+
+
+def _must_wait(
+    script: Script, rule: str, give: Callable[[], object], setting: str, what: str
+) -> Outcome | None:
+    """Checks that node 3 does not time out while it gets these messages."""
+    count, timed_out = _feed(script, 3, give, 2 * _timeouts(script).longest_ms)
+    if not timed_out or not script.matching(3, kinds=["RequestVote", "PreVote"]):
+        return None
+    every = f"every {_gap_ms(script):.0f} ms"
+    return _stall(
+        script,
+        rule,
+        f"node 3 starts an election although it {what} {every}",
+        setting,
+        f"Node 3 {what} {every}.",
+        f"After {count} of them, it asks for votes. The same happened in all {_TRIALS} trials.",
+    )
+
+
+def _heartbeats(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+
+    def give() -> None:
+        script.deliver(script.heartbeat(1, 3))
+        script.settle(script.nodes)
+
+    setting = f"Node 1 leads term {script.term(1)}."
+    return _must_wait(script, "heartbeat_resets_timer", give, setting, "gets a heartbeat")
+
+
+def _mismatches(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+    script.replicate(1, [2], script.propose(1))
+    script.take(receiver=3)
+    script.elect(2, [1, 3])
+
+    def give() -> None:
+        script.deliver(script.heartbeat(2, 3))
+        # The leader never learns of the mismatch, so it cannot repair it.
+        script.take(sender=3)
+        script.settle([1, 2])
+
+    setting = (
+        f"Node 2 leads term {script.term(2)}. Node 3 lacks an entry, and its replies are lost."
+    )
+    what = "gets an AppendEntries that does not match its log"
+    return _must_wait(script, "heartbeat_resets_timer", give, setting, what)
+
+
+def _grants(script: Script) -> Outcome | None:
+    def give() -> None:
+        if not _ask(script, 1, 3):
+            raise MissedError("a node did not grant votes in quick succession")
+
+    setting = "Node 1 runs for election in one term after another, and the replies are lost."
+    return _must_wait(script, "grant_resets_timer", give, setting, "grants a vote")
+
+
+# --- messages that must not reset the timer ---
+
+
+def _must_time_out(
+    script: Script, rule: str, message: Sent, setting: str, what: str
+) -> Outcome | None:
+    """Checks that node 3 times out although it gets copies of this message."""
+
+    def give() -> None:
+        script.deliver(message, keep=True)
+        script.take(sender=3)
+
+    fed_ms = 6 * _timeouts(script).longest_ms
+    if _feed(script, 3, give, fed_ms)[1]:
+        return None
+    # The messages are to blame only if the node times out soon after they stop.
+    if (silence_ms := _silence_ms(script, 3)) is None:
+        sentence = f"node 3 starts no election in {3 * LONG_MS / 1000:.0f} s without any message"
+        return _stall(script, "follower_times_out", sentence, setting, "Then node 3 is cut off.")
+    if silence_ms > fed_ms / 2:
+        raise MissedError("a node's timeout after a vote is much longer than after a heartbeat")
+    return _stall(
+        script,
+        rule,
+        f"node 3 never times out as long as it {what}",
+        setting,
+        f"Every {_gap_ms(script):.0f} ms, node 3 {what}. It hears nothing else.",
+        f"It starts no election in {fed_ms:,.0f} ms. The same happened in all {_TRIALS} trials.",
+        f"The messages stop, and it times out {silence_ms:,.0f} ms later.",
+    )
+
+
+def _refusals(script: Script) -> Outcome | None:
+    # Both requests have one term, because many correct programs reset the timer at a new term.
+    script.campaign([1, 2], [3])
+    first, second = (script.take(node, 3, ["RequestVote"])[-1] for node in (1, 2))
+    if not any(reply.fields.get("vote_granted") for reply in script.deliver(first)):
+        raise MissedError("a candidate did not get the votes that it deserved")
+    setting = f"Nodes 1 and 2 are candidates in term {script.term(1)}. Node 3 votes for node 1."
+    what = "refuses a vote request of node 2"
+    return _must_time_out(script, "refusal_keeps_timer", second, setting, what)
+
+
+def _stale_appends(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+    stale, term = script.heartbeat(1, 3), script.term(1)
+    _ask(script, 2, 3)
+    if script.term(3) <= term:
+        raise MissedError("a node did not take the term of a vote request")
+    setting = f"Node 1 leads term {term}. A vote request brings node 3 into term {script.term(3)}."
+    what = f"gets a heartbeat of the old term {term}"
+    return _must_time_out(script, "stale_append_keeps_timer", stale, setting, what)
+
+
+def _split_vote(script: Script) -> Outcome | None:
+    script.campaign([1, 2], [3])
+    term, began_ms = script.term(1), script.clock_ms(1)
+    # A candidate may wait for its lost calls to fail, or back off.
+    patience_ms = 20 * _timeouts(script).longest_ms + LONG_MS
+    while (left_ms := began_ms + patience_ms - script.clock_ms(1)) > 0:
+        script.settle([1, 2])
+        script.take()
+        if not (sent := script.wait(1, left_ms)):
+            break
+        if script.term(1) > term or any(m.kind not in (*VOTING, *FROM_LEADER) for m in sent):
+            return None
+    return _stall(
+        script,
+        "candidate_retries",
+        f"node 1 starts no new election in {patience_ms / 1000:.0f} s after a split vote",
+        f"Nodes 1 and 2 are candidates in term {term}, and node 3 does not answer.",
+        "They refuse each other's requests, so nobody can win this term.",
+        f"After {patience_ms / 1000:.0f} s, node 1 is still in term {term}.",
+    )
+
+
+# --- votes that must be granted ---
+
+
+def _must_grant(
+    script: Script, rule: str, candidate: int, voter: int, setting: str, why: str
+) -> Outcome | None:
+    """Checks that a voter grants a vote at last. It may refuse while it still trusts a leader."""
+    refusals = 0
+    for _ in range(2 * _REFUSALS):
+        # A refused pre-vote ends the attempt, and does not count.
+        with contextlib.suppress(MissedError):
+            if _ask(script, candidate, voter):
+                return None
+            refusals += 1
+        if refusals == _REFUSALS:
+            return _stall(
+                script,
+                rule,
+                f"node {voter} never votes for node {candidate}, although {why}",
+                setting,
+                f"Node {candidate} asks node {voter} in {refusals} terms that are new to it, and "
+                "gets no vote.",
+            )
+        script.depose(voter, [candidate])
+        script.wait(voter, _timeouts(script).longest_ms / 3)
+    raise MissedError("a node did not become a candidate of a new term")
+
+
+def _new_term(script: Script) -> Outcome | None:
+    setting, why = "All nodes have just started.", "both logs are empty"
+    if refused := _must_grant(script, "vote_for_current_log", 1, 3, setting, why):
+        return refused
+    setting = f"Node 3 votes for node 1 in term {script.term(3)}, and the reply is lost."
+    why = "its vote for node 1 was in an earlier term"
+    return _must_grant(script, "vote_free_in_new_term", 2, 3, setting, why)
+
+
+def _equal_logs(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+    script.commit(1, [2, 3], count=2)
+    setting = "Node 1 leads, replicates two values to all nodes, and is then cut off."
+    return _must_grant(script, "vote_for_current_log", 2, 3, setting, "their logs are equal")
+
+
+def _shorter_but_later(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+    script.propose(1, 4)
+    script.take()
+    script.elect(2, [3])
+    script.replicate(2, [3], script.propose(2))
+    script.take()
+    setting = (
+        f"Node 1 appends four values in term {script.term(1)}, which reach nobody. Node 2 wins term "
+        f"{script.term(2)}, and replicates one value to node 3."
+    )
+    why = "node 3's shorter log ends in a later term"
+    return _must_grant(script, "vote_for_current_log", 3, 1, setting, why)
+
+
+def _schedule(
+    description: str,
+    trial: Callable[[Script], Outcome | None],
+    *,
+    trials: int = _TRIALS,
+    needs_log: bool = False,
+) -> Schedule:
+    """Returns a schedule that reports a stall only if all trials end in one."""
+
+    def play(program: Program, seed: int, record: bool) -> Outcome:
+        # Measuring in the middle of a trial would take the processes away from it.
+        timeouts(program)
+        for number in range(trials):
+            outcome = scripted(trial, step_ms=0)(program, (seed * trials + number) % 2**63, record)
+            if outcome.stall is None:
+                break
+        return outcome
+
+    return Schedule(description, 3, 1, play, needs_log)
+
+
+SCHEDULES = {
+    "heartbeats": _schedule("a follower that keeps getting heartbeats", _heartbeats),
+    "split-vote": _schedule("an election that nobody can win", _split_vote, trials=1),
+    "new-term": _schedule("a vote request after a vote in an earlier term", _new_term, trials=1),
+    "granted-votes": _schedule("a follower that keeps granting votes", _grants),
+    "refused-votes": _schedule("a follower that keeps refusing votes", _refusals),
+    "stale-heartbeats": _schedule("a follower that hears only a deposed leader", _stale_appends),
+    "mismatched-heartbeats": _schedule(
+        "a follower whose log does not match the heartbeats", _mismatches, needs_log=True
+    ),
+    "equal-logs": _schedule(
+        "a candidate whose log equals the voter's", _equal_logs, trials=1, needs_log=True
+    ),
+    "shorter-log": _schedule(
+        "a candidate with a shorter but later log", _shorter_but_later, trials=1, needs_log=True
+    ),
+}
