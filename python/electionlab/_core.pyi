@@ -275,6 +275,10 @@ class Cluster:
         """
         Like electionlab.Cluster.has_quorum, but a protocol without quorums counts a majority of its members, as the measures do.
         """
+    def _history(self) -> typing.Any:
+        """
+        The history variable of a protocol that is written in Python, or None.
+        """
     def _journal(self) -> list[typing.Any]:
         """
         The actions applied to the cluster, in order.

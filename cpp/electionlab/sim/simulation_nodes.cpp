@@ -343,6 +343,9 @@ bool Simulation::pause(NodeId node) {
     refresh_plain(node);
     if (slot.up) {
         change_view(node, current_view(node));
+        if (has_.history) {
+            check_properties(node, true);
+        }
     } else {
         note_never_started(node);
     }
@@ -361,6 +364,10 @@ bool Simulation::resume(NodeId node) {
     if (slot.up) {
         monitor_.on_fault(now_);
         change_view(node, current_view(node));
+        // No handler runs here, but a history must see that an old leader acts as leader again.
+        if (has_.history) {
+            check_properties(node, true);
+        }
     }
     if (const Inbox& inbox = inboxes_[node - 1]; inbox.in_progress) {
         slot.busy_until = now_ + inbox.left;

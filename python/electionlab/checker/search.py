@@ -598,11 +598,18 @@ def _explore(
         conditions = _Conditions(
             *([(name, hidden.hide_from(ask)) for name, ask in named] for named in conditions)
         )
+    if isinstance(protocol, UserProtocol) and (asked := request["invariants"]):
+        # The engine evaluates all of a protocol's invariants or none, but one that was not asked
+        # for may be slow or need the history.
+        own = protocol.invariants.items()
+        protocol = protocol._variant(
+            invariants={name: holds if name in asked else lambda _: True for name, holds in own}
+        )
     return _core.CheckReport(
         protocol.engine_name if isinstance(protocol, Protocol) else protocol,
         protocol.nodes,
         None if isinstance(protocol.nodes_as_given, int) else protocol.nodes_as_given,
-        protocol.options if isinstance(protocol, Protocol) else {},
+        protocol.options if isinstance(protocol, Protocol) else protocol._engine_options(),
         request,
         CheckedNode,
         conditions.always,
@@ -616,7 +623,7 @@ def _explore(
 def _promises_nothing(protocol: Protocol | UserProtocol) -> bool:
     """Whether a protocol has no epochs and declares no invariant."""
     if isinstance(protocol, UserProtocol):
-        return not protocol.epochs
+        return not protocol.epochs and not protocol.invariants
     return not any(protocol.about[name] for name in ("epochs", "invariants", "properties"))
 
 
@@ -684,8 +691,9 @@ def check(
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
         invariants: What must always hold, as functions of a `CheckedState` or as names:
             ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or an invariant or property from
-            ``protocol.about``. The default is all of the protocol's invariants, plus one leader per
-            epoch if it has epochs. If that leaves nothing to look for, it is one leader at a time.
+            ``protocol.about`` or `UserProtocol.invariants`. The default is all of the protocol's
+            invariants, plus one leader per epoch if it has epochs. If that leaves nothing to look
+            for, it is one leader at a time.
         faults: Which faults may occur, and how often. By default the check chooses them if it
             chooses the bounds, and otherwise there are none.
         bounds: Limits on the search. If you give them, the check runs one search within them, and
@@ -737,8 +745,8 @@ def check(
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
-        CheckError: A handler or a predicate raised an exception. The error's ``result`` holds what
-            was found until then.
+        CheckError: A handler or a predicate raised an exception, or an invariant read
+            ``state.history``. The error's ``result`` holds what was found until then.
     """
     if isinstance(invariants, str) or callable(invariants):
         invariants = [invariants]
@@ -789,6 +797,8 @@ def check(
         if not widens:
             return run_search(request, on_progress)
         on_states = len(conditions.always) + len(conditions.sometimes)
+        if isinstance(protocol, UserProtocol):
+            on_states += sum(names is None or name in names for name in protocol.invariants)
         prices = widening.prices_of(protocol, request, on_states, len(conditions.between))
         return widening.widen(request, run_search, prices, on_progress, with_faults=faults is None)
 

@@ -226,8 +226,8 @@ class Cluster(Interventions, _core.Cluster):
         )
         if resource is not None and isinstance(protocol, Protocol):
             protocol = protocol.with_workload(resource)
-        elif resource is not None:
-            raise ValueError(f"resource={resource!r}: needs one of the engine's protocols")
+        elif resource is not None and isinstance(protocol, UserProtocol):
+            protocol = protocol._with_workload(resource)
         self._start(protocol, config, record)
         for action in config["actions"]:
             for surprise in surprises(self, action, now=False):
@@ -244,7 +244,7 @@ class Cluster(Interventions, _core.Cluster):
             protocol = deepcopy(protocol)
             start: tuple[Any, dict[str, Any]] = (protocol.engine_name, protocol.options)
         elif isinstance(protocol, UserProtocol):
-            start = (protocol, {})
+            start = (protocol, protocol._engine_options())
         else:
             raise ValueError(
                 f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(nodes=5), "
@@ -818,15 +818,16 @@ class Cluster(Interventions, _core.Cluster):
         return [trace.line(row) for row in range(len(trace))]
 
     def _recipe(self) -> dict[str, Any]:
-        options = self.protocol.options if isinstance(self.protocol, Protocol) else None
+        protocol = self.protocol
+        options = protocol.options if isinstance(protocol, Protocol) else protocol._engine_options()
         library = getattr(self.protocol, "library", "")
         policy = own_policy(self.protocol)
         return {
             "protocol": {
                 "name": self.protocol.name,
                 "nodes": self.protocol.nodes,
-                "options": with_named_policy(options or {}),
-                "in_python": options is None,
+                "options": with_named_policy(options),
+                "in_python": isinstance(protocol, UserProtocol),
                 **({"library": os.path.basename(library)} if library else {}),
                 **({"timeout_policy": repr(policy)} if policy else {}),
             },
@@ -852,6 +853,8 @@ class Cluster(Interventions, _core.Cluster):
         nodes = recipe["config"].get("labels") or asked["nodes"]
         if asked["in_python"]:
             fits = isinstance(protocol, UserProtocol)
+            if fits and asked["options"]:
+                protocol = protocol._with_workload(Resource(**asked["options"]))
         else:
             fits = protocol is None or isinstance(protocol, Protocol)
             if asked.get("library") and asked["name"] not in PROTOCOLS:
@@ -934,7 +937,10 @@ class Cluster(Interventions, _core.Cluster):
         fields = self._node_fields(node)
         if isinstance(self.protocol, UserProtocol):
             state = self._python_state(node)
-            fields |= {part: by_field(value) for part, value in state.items()}
+            for part, value in state.items():
+                own = by_field(value)
+                nested = self.protocol._resource is not None
+                fields[part] = fields[part] | {"election": own} if nested else own
         if fields["log"] is not None:
             fields["log"] = [LogEntry(**entry) for entry in fields["log"]]
         return Node(**fields, epoch_word=epoch_word(self.protocol.name))
@@ -983,14 +989,14 @@ class Cluster(Interventions, _core.Cluster):
         if not self.records:
             raise ValueError("trace: a cluster with record=False has no trace")
         about = {
-            "messages": {name: [] for name in self.protocol.messages}
+            "messages": {name: [] for name in self.protocol._names("messages")}
             if isinstance(self.protocol, UserProtocol)
             else {
                 message["name"]: [field["name"] for field in message["fields"]]
                 for message in self.protocol.about["messages"]
             },
             "epoch_word": epoch_word(self.protocol.name),
-            "timers": list(self.protocol.timers)
+            "timers": self.protocol._names("timers")
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),
             "actors": self.actors,

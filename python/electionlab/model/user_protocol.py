@@ -56,6 +56,11 @@ _ROLES = {name: index for index, name in enumerate(_core.roles)}
 _ROLE_NAMES = tuple(_core.roles)
 #: The engine has one bit of a 64-bit word for each invariant.
 _MAX_INVARIANTS = 60
+#: The messages and timers that a `Resource` adds to a protocol.
+_WORKLOAD_NAMES = {
+    "messages": ("TakeOver", "TakeOverReply", "Write", "WriteReply"),
+    "timers": ("next_job", "write"),
+}
 
 
 def plain(value: Any, name: str = "state") -> Any:
@@ -362,7 +367,8 @@ class ClusterState:
         """The members in the sorted order of their labels, and then the services.
 
         Each has the keys node, role, leader, epoch, disk and memory. As in `check`, disk and memory
-        are plain data: a dataclass is a dict, keys are texts, and a set is a sorted list.
+        are plain data: a dataclass is a dict, keys are texts, and a set is a sorted list. A node
+        that has crashed or has not started yet has the role "down" and the memory None.
         """
         return tuple(
             _node(self._labels, *view, plain(disk, "disk"), plain(memory, "memory"))
@@ -389,10 +395,11 @@ class _StateWithoutHistory(ClusterState):
     def __getattr__(self, name: str) -> Any:
         if name != "history":
             return object.__getattribute__(self, name)
-        raise ValueError(
-            "state.history: check merges the runs that reach the same state, so it keeps no "
-            "history; use soak, or name only the invariants that do not read it in invariants=[...]"
-        )
+        raise _NoHistoryError
+
+
+class _NoHistoryError(Exception):
+    """Raised when an invariant reads the history in the model checker."""
 
 
 def _node(
@@ -443,8 +450,8 @@ class UserProtocol:
             experiment. With None, a protocol fails over if it has timers.
         invariants: Up to 60 conditions that must always hold, by name, such as
             ``{"one leader": lambda state: len(state.leaders) <= 1}``. Each receives a
-            `ClusterState` after every handler and every crash. One that becomes false appears in
-            ``cluster.violations``. `check` and `soak` test them too.
+            `ClusterState` after every handler, crash, pause and resume. One that becomes false
+            appears in ``cluster.violations``. `check` and `soak` test them too.
         untolerated: The kinds of fault that the protocol is not meant to survive, such as
             ``("lost disk",)``. `soak` leaves them out by default.
         message_labels: The short text that pictures write on each kind of message, such as
@@ -592,8 +599,9 @@ class UserProtocol:
         """Returns the next value of the history variable, which records what the run has done.
 
         Override this method for invariants about the past, such as "no two nodes ever decide
-        differently". The engine calls it after every handler and every crash, before the
-        invariants, which read the result as ``state.history``. It is also `Cluster.history`.
+        differently". The engine calls it after every handler, crash, pause and resume. It then
+        tests the invariants, which read the result as ``state.history``. It is also
+        `Cluster.history`.
 
         The history belongs to the run, so it follows undo and fork, and survives crashes. Handlers
         cannot read it, no hash includes it, and `check` does not keep it.
@@ -632,7 +640,8 @@ class UserProtocol:
                 )
 
     def _keeps_history(self) -> bool:
-        return type(self).update_history is not UserProtocol.update_history
+        # Only for a protocol with a history does the engine test invariants at a pause or resume.
+        return bool(self.invariants) or type(self).update_history is not UserProtocol.update_history
 
     def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
         return self.update_history(history, _node(self._node_table.labels, *node))
@@ -644,8 +653,16 @@ class UserProtocol:
         if has_history:
             state.history = history
         broken = 0
-        for bit, holds in enumerate(self.invariants.values()):
-            if not holds(state):
+        for bit, (name, predicate) in enumerate(self.invariants.items()):
+            try:
+                holds = predicate(state)
+            except _NoHistoryError:
+                raise ValueError(
+                    f"invariants: {name!r} reads state.history, which check "
+                    "does not keep, because it merges the runs that reach the same state. Test it "
+                    "with soak, and give check the names of the other invariants"
+                ) from None
+            if holds is not True and not truth(f"the result of invariants[{name!r}]", holds):
                 broken |= 1 << bit
         return broken
 
@@ -684,10 +701,12 @@ class UserProtocol:
         )
 
     def _engine_disk(self, node: int) -> Any:
-        return self.disk(self._node_table.labels[node])
+        labels = self._node_table.labels
+        return self.disk(labels[node]) if node < len(labels) else None  # the last is a resource
 
     def _engine_empty_disk(self, node: int) -> Any:
-        return self.empty_disk(self._node_table.labels[node])
+        labels = self._node_table.labels
+        return self.empty_disk(labels[node]) if node < len(labels) else None
 
     def _engine_memory(self, node: int) -> Any:
         return self.memory(self._node_table.labels[node])
@@ -705,7 +724,37 @@ class UserProtocol:
         kept = {name: getattr(self, name) for name in known if hasattr(self, name)}
         if "nodes" in kept:
             kept["nodes"] = self.nodes_as_given if self._given_graph is None else self._given_graph
-        return type(self)(**{**kept, **changes})
+        made = type(self)(**{**kept, **changes})
+        return made if self._resource is None else made._with_workload(self._resource)
+
+    def _variant(self, **attributes: Any) -> Self:
+        """Returns a shallow copy in which some attributes are changed."""
+        variant = object.__new__(type(self))
+        # The original is kept alive, because it may own something that the copy uses.
+        vars(variant).update(vars(self), _original=self, **attributes)
+        return variant
+
+    def _with_workload(self, resource: Resource) -> Self:
+        """Returns a variant in which the leaders write to ``resource``."""
+        if not isinstance(resource, Resource):
+            raise ValueError(f"resource={resource!r}: must be an electionlab.Resource")
+        taken = {**_WORKLOAD_NAMES, "services": ("resource",)}
+        for attribute, names in taken.items():
+            if set(names) & set(own := getattr(self, attribute)):
+                raise ValueError(
+                    f"{attribute}={own!r}: with a resource, must not include {', '.join(names)}, "
+                    "which the resource uses"
+                )
+        return self._variant(_resource=resource)
+
+    def _engine_options(self) -> dict[str, Any]:
+        """Returns the options that the engine reads, which are those of the resource."""
+        return {} if self._resource is None else dataclasses.asdict(self._resource)
+
+    def _names(self, attribute: str) -> list[str]:
+        """Returns the names of the "messages" or "timers", including those of the resource."""
+        added = () if self._resource is None else _WORKLOAD_NAMES[attribute]
+        return [*getattr(self, attribute), *added]
 
     def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
         """Returns a copy of this protocol for a node that has its own values for some options."""

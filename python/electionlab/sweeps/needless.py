@@ -459,7 +459,7 @@ class _Sampler:
         protocol, span_ms, weights, choices = self.protocol, self.steps * self.step_ms, [], []
         name, options = (
             (protocol.engine_name, protocol.options) if isinstance(protocol, Protocol)
-            else (protocol, {})
+            else (protocol, protocol._engine_options())
         )  # fmt: skip
 
         # The silences must fall evenly on all phases of the protocol's periodic timers. We do not

@@ -405,7 +405,9 @@ def _work(setup: _Setup) -> Work:
     work = Work(
         protocol=protocol.engine_name if isinstance(protocol, Protocol) else protocol,
         nodes=protocol.nodes,
-        options=dict(protocol.options) if isinstance(protocol, Protocol) else {},
+        options=dict(protocol.options)
+        if isinstance(protocol, Protocol)
+        else protocol._engine_options(),
         config=setup.config,
         experiment=experiment.engine_form(protocol),
         function=getattr(experiment, "function", None),

@@ -157,12 +157,18 @@ class Asker(el.UserProtocol):
             ctx.send(2, "Ask", id=7)
             ctx.send(2, "Reply", granted=False)
             ctx.send(2, "Other")
+            ctx.send(2, "Other", vote_granted=True)
 
 
 def test_a_python_protocol_declares_labels_and_values() -> None:
     cluster = el.Cluster(Asker(3), seed=1)
     cluster.run_for(1)
-    assert sent(cluster) == [("me? 7 {typo}", "lead"), ("no", "no"), ("Other", "ask")]
+    assert sent(cluster) == [
+        ("me? 7 {typo}", "lead"),
+        ("no", "no"),
+        ("Other", "ask"),
+        ("Other", "yes"),
+    ]
     assert cluster.shown_values(1) == {"votes": "1 of 2"}
     cluster.crash(1)
     assert cluster.shown_values(1) == {}

@@ -40,11 +40,16 @@ class _Draw:
         # changes to 0, and the protocol's guarantees assume that this count only grows. See
         # docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
+        #: The function that draws the commands of a protocol written in Python, if it has one.
+        self.own_command = None
+        if isinstance(protocol, UserProtocol):
+            is_own = type(protocol).random_command is not UserProtocol.random_command
+            self.own_command = protocol.random_command if is_own else None
         timers = about.get("timers", getattr(protocol, "timers", ()))
         # The fault "early timer" fires a node's timer before it is due. Some timers are exempt,
         # because firing them early is not a realistic fault. For example, Raft's timer "written"
         # marks the end of a disk write, so firing it early would report unwritten data as durable.
-        exempt = {"written", *about.get("peer_timers", ())}
+        exempt = {"written", *about.get("peer_timers", getattr(protocol, "peer_timers", ()))}
         self.timers = [name for name in timers if name not in exempt]
         #: The longest gap between two faults of this schedule [ms].
         self.pace_ms = self.random.choice((60, 200, 600, 2000))
@@ -159,6 +164,14 @@ def _early_timer(draw: _Draw) -> FaultAndRepair:
 
 
 def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
+    if draw.own_command is not None:
+        drawn: Any = draw.own_command(draw.random)
+        if not (isinstance(drawn, tuple) and len(drawn) == 2 and isinstance(drawn[1], dict)):
+            raise ValueError(
+                f"random_command's result={drawn!r}: must be a command's name and a dict of its "
+                "fields"
+            )
+        return actions.command(node or draw.someone(), drawn[0], **drawn[1]), None
     command = draw.random.choice(draw.commands)
     fields = {field["name"]: draw.value(field) for field in command["fields"]}
     return actions.command(node or draw.someone(), command["name"], **fields), None
@@ -171,8 +184,10 @@ def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
     """
     now = 0.0
     while (now := now + draw.span(1, 400)) < end_ms:
-        proposal = actions.command("leader", "Propose", value=round(now))
-        yield now, proposal if draw.random.random() < 0.5 else _command(draw, "leader")[0]
+        if draw.own_command is None and draw.random.random() < 0.5:
+            yield now, actions.command("leader", "Propose", value=round(now))
+        else:
+            yield now, _command(draw, "leader")[0]
 
 
 #: Every kind of fault, by name.
@@ -228,7 +243,7 @@ def fault_schedule(
     draw = _Draw(protocol, actors, seed)
     absent = {*(_BETWEEN if len(actors) == 1 else ())}
     absent |= {"early timer"} if not draw.timers else set()
-    absent |= {"command"} if not draw.commands else set()
+    absent |= {"command"} if not draw.commands and draw.own_command is None else set()
     possible = [kind for kind in kinds if kind not in absent]
     if not possible:
         return []
@@ -252,7 +267,8 @@ def fault_schedule(
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
         found.append((end_ms - draw.span(1, 3000), Action(lasting)))
-    if protocol.name == "raft_log" and "command" in kinds:
+    has_log = isinstance(protocol, Protocol) and protocol.name == "raft_log"
+    if (has_log or draw.own_command is not None) and "command" in kinds:
         found += _clients(draw, end_ms)
     found.sort(key=lambda entry: entry[0], reverse=True)
     return [actions.at(round(at, 3), action) for at, action in found if at < end_ms]

@@ -15,6 +15,7 @@ import itertools
 import json
 import os
 import random
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
@@ -237,11 +238,25 @@ class Failure:
         return cluster
 
     @property
+    def _needs_code(self) -> bool:
+        """Whether the run depends on the user's code, which a scenario file cannot hold."""
+        protocol = self._schedule.protocol
+        return isinstance(protocol, UserProtocol) or own_policy(protocol) is not None
+
+    @property
     def scenario(self) -> str:
-        """The failed run as the text of a scenario file, which `electionlab run` can replay."""
+        """The failed run as the text of a scenario file, which `electionlab run` can replay.
+
+        Raises:
+            ValueError: The protocol or its timeout policy is your own. Save ``cluster.trace``.
+        """
         schedule, protocol = self._schedule, self._schedule.protocol
-        if policy := own_policy(protocol):
-            raise ValueError(f"timeout_policy={policy!r}: a scenario file cannot hold its code")
+        if isinstance(protocol, UserProtocol) or self._needs_code:
+            policy = own_policy(protocol)
+            owner = f"timeout_policy={policy!r}" if policy else f"protocol={protocol!r}"
+            raise ValueError(
+                f"{owner}: a scenario file cannot hold its code; use failure.cluster.trace.save()"
+            )
         config: dict[str, Any] = {
             "trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time,
         }  # fmt: skip
@@ -251,9 +266,8 @@ class Failure:
             "nodes": protocol.nodes, "seed": schedule.seed, "write_mode": schedule.write_mode,
             "initial_leader": schedule.initial_leader, "config": config,
         }  # fmt: skip
-        if isinstance(protocol, Protocol):
-            defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
-            given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
+        defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
+        given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
         lines = [
             f"# A soak found that this breaks {self.broken}.",
             f"cluster {protocol.name} {_entries(given)}",
@@ -265,6 +279,22 @@ class Failure:
             "leaders",
         ]
         return run_scenario("\n".join([*lines, "----", ""]))
+
+    def _figure(self) -> str | dict[str, Any]:
+        if self._needs_code:
+            return {"broken": self.broken, "faults": [dict(fault) for fault in self.faults]}
+        return self.scenario
+
+    def _save(self, folder: Path) -> None:
+        schedule = self._schedule
+        name = f"{schedule.protocol.name}_{self.broken}_{schedule.seed}_{self._trial}"
+        # The names of a user's protocol and invariants may contain any character.
+        name = re.sub(r"[^\w -]", "_", name)
+        folder.mkdir(parents=True, exist_ok=True)
+        if self._needs_code:
+            self.cluster.trace.save(folder / f"{name}.jsonl")
+        else:
+            (folder / f"{name}.scenario").write_text(self.scenario, encoding="utf-8", newline="\n")
 
 
 def _entries(given: Mapping[str, Any]) -> str:
@@ -304,9 +334,13 @@ class Soak:
 
     @property
     def figures(self) -> dict[str, Any]:
-        """The result as plain data. Each failure is given as the text of a scenario file."""
+        """The result as plain data. Each failure is given as the text of a scenario file.
+
+        If the protocol or its timeout policy is your own, a failure is a dict with the entries
+        ``broken`` and ``faults`` instead.
+        """
         values = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
-        return values | {"failures": [failure.scenario for failure in self.failures]}
+        return values | {"failures": [failure._figure() for failure in self.failures]}
 
     def __str__(self) -> str:
         kinds = ", ".join(f"{count:,} {name}" for name, count in self.faults.items() if count)
@@ -334,6 +368,15 @@ def _total(faults: Mapping[str, int]) -> int:
     return sum(count for name, count in faults.items() if name != "lost disks")
 
 
+def _spared(protocol: AnyProtocol) -> Sequence[str]:
+    """Returns the kinds of fault that a protocol does not claim to tolerate."""
+    known = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
+    own = protocol.untolerated if isinstance(protocol, UserProtocol) else ()
+    if not isinstance(own, (tuple, list)) or not all(kind in tuple(KINDS) for kind in own):
+        raise ValueError(f"untolerated={own!r}: must be a tuple of some of {', '.join(KINDS)}")
+    return (*known, *own)
+
+
 def _schedules(
     protocols: Sequence[AnyProtocol],
     kinds: Sequence[str] | None,
@@ -347,7 +390,7 @@ def _schedules(
         actors = Cluster(protocol, seed=0, record=False).labels
         bound_ms = within_ms or agreement_ms(protocol, FAULTS_MS)
         faults_ms = max(FAULTS_MS, 1.5 * bound_ms)
-        spared = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
+        spared = _spared(protocol)
         chosen = kinds or [kind for kind in KINDS if kind not in spared]
         yield _Schedule(
             protocol,
@@ -422,13 +465,15 @@ def soak(
             tried with 2 to 7 nodes.
         faults: Keep going until this many faults have been injected.
         kinds: Names from `electionlab.studies.soak_testing.nemesis.KINDS`. By default, all kinds
-            that the protocol claims to tolerate.
+            that the protocol claims to tolerate. A `UserProtocol` lists the others in
+            ``untolerated``, and gets commands only if it has `UserProtocol.random_command`.
         one_leader_at_a_time: Also fail if two nodes act as leader at the same instant.
         within_ms: How soon after the last repair the nodes must agree. By default, the bound in
             docs/validation/soak.md, which depends on the protocol's options.
         seed: The seed of all fault schedules, 0 or more.
         threads: The number of threads, or 0 for one per core.
-        save: A folder in which to save each failure as a file for `electionlab run`.
+        save: A folder in which to save each failure as a file for `electionlab run`. If the
+            protocol or its timeout policy is your own, the file is a trace for `Cluster.load`.
         max_failures: How many failures to shrink. The others are only counted.
         progress: Whether to show a progress bar, or a function to call with the injected and the
             requested number of faults. By default, a bar appears after a few seconds. It also
@@ -460,11 +505,7 @@ def soak(
         found = _play(schedules, wanted, max_failures, threads, on_progress)
     if folder is not None:
         for failure in found.failures:
-            folder.mkdir(parents=True, exist_ok=True)
-            name = f"{protocols[0].name}_{failure.broken}_{failure._schedule.seed}_{failure._trial}"
-            (folder / f"{name}.scenario").write_text(
-                failure.scenario, encoding="utf-8", newline="\n"
-            )
+            failure._save(folder)
     return found
 
 
