@@ -315,8 +315,8 @@ def _shorter_but_later(script: Script) -> Outcome | None:
     script.replicate(2, [3], script.propose(2))
     script.take()
     setting = (
-        f"Node 1 appends four values in term {script.term(1)}, which reach nobody. Node 2 wins term "
-        f"{script.term(2)}, and replicates one value to node 3."
+        f"Node 1 appends four values in term {script.term(1)}, which reach nobody. Node 2 wins "
+        f"term {script.term(2)}, and replicates one value to node 3."
     )
     why = "node 3's shorter log ends in a later term"
     return _must_grant(script, "vote_for_current_log", 3, 1, setting, why)
