@@ -56,7 +56,7 @@ def readme() -> None:
 
 
 def runs() -> None:
-    keep("conform", example("guides/your_own_raft.md", "EXAMPLE")["result"].plot())
+    keep("conform", example("guides/judging_a_record.md", "EXAMPLE")["result"].plot())
     keep("logs", example("protocols/raft_log.md", "plot_logs(")["ax"])
     for page in sorted(DOCS.glob("protocols/*.md")):
         text = page.read_text(encoding="utf-8")

@@ -14,6 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import electionlab as el
+from electionlab.conformance.rules import RULES
+from electionlab.programs.judge import CHECKED
+from electionlab.programs.run import SCHEDULES
+from electionlab.programs.statements import STATEMENTS
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = re.compile(r"^<!-- table: (?P<words>[\w ]+) -->$", re.M)
@@ -69,8 +73,23 @@ def tasks() -> Rows:
         yield f'<a href="{page}">`{task.name}`</a>', escaped(task.title)
 
 
+def raft_rules() -> Rows:
+    yield "rule", "meaning", "paper"
+    for name, statement in STATEMENTS.items():
+        if name in CHECKED or name not in RULES:
+            yield f"`{name}`", escaped(statement.sentence), statement.paper
+
+
+def raft_schedules() -> Rows:
+    yield "schedule", "what happens", "nodes", "runs", "needs a log"
+    for name, each in SCHEDULES.items():
+        needs_log = "yes" if each.needs_log else "no"
+        yield f"`{name}`", escaped(each.description), str(each.nodes), str(each.runs), needs_log
+
+
 TABLES: dict[str, Callable[..., Rows]] = {
-    table.__name__: table for table in (options, presets, differences, tasks)
+    table.__name__: table
+    for table in (options, presets, differences, tasks, raft_rules, raft_schedules)
 }
 
 

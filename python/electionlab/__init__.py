@@ -8,7 +8,7 @@
 2
 
 The package itself exports the protocols, `Cluster` and its settings, and the functions `sweep`,
-`check`, `compare`, `audit`, `advise` and `conform`. All other names are in submodules:
+`check`, `compare`, `audit`, `advise`, `conform` and `test_raft`. All other names are in submodules:
 
 - `actions`: faults and other actions to schedule; `delays`: distributions of delays
 - `scenarios`: runs that are described as text

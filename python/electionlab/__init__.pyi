@@ -31,6 +31,7 @@ from .model.quorums import Quorum as Quorum
 from .model.timeout_policy import TimeoutPolicy as TimeoutPolicy
 from .model.user_protocol import UserProtocol as UserProtocol
 from .programs.program import Program as Program
+from .programs.run import test_raft as test_raft
 from .protocols.catalog import Bully as Bully
 from .protocols.catalog import ChangRoberts as ChangRoberts
 from .protocols.catalog import EtcdRecipe as EtcdRecipe

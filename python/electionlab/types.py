@@ -13,6 +13,7 @@ from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.conformance.run import Conformance
 from electionlab.logs.roles import RealLeader
+from electionlab.programs.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
 
@@ -32,6 +33,7 @@ __all__ = [
     "Note",
     "ObservedTrace",
     "PendingEvent",
+    "RaftTest",
     "RealLeader",
     "Row",
     "TraceError",

@@ -177,7 +177,7 @@ def test_overview_names_every_command_in_the_order_of_the_help() -> None:
     text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
     named = re.search(r"\*\*A command line\*\*: `electionlab (.*?);", text, re.S)
     assert named is not None
-    assert re.findall(r"\w+", named[1]) == [name for group in COMMANDS.values() for name in group]
+    assert re.findall(r"[\w-]+", named[1]) == [name for each in COMMANDS.values() for name in each]
 
 
 def test_links_of_notebooks_work_where_the_readme_starts_jupyter() -> None:

@@ -59,6 +59,7 @@ def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
         "Cluster", "Link", "Machine", "Network", "Quorum", "Resource", "TimeoutPolicy", "Trace",
         "Program", "UserProtocol", "__version__",
         "advise", "audit", "check", "compare", "conform", "playground", "presets", "sweep",
+        "test_raft",
     }  # fmt: skip
 
 

@@ -74,7 +74,7 @@ class ShrunkRun(ReplayedRun):
         return float(self.steps[number]["at_ms"])
 
 
-def _by_hand(original: Cluster, *, record: bool) -> Cluster:
+def by_hand(original: Cluster, *, record: bool) -> Cluster:
     """Returns a new cluster with the protocol of ``original``, for replaying steps one by one.
 
     All nodes of the new cluster have just started. A message arrives or a timer fires only when a
@@ -98,7 +98,7 @@ def _by_hand(original: Cluster, *, record: bool) -> Cluster:
     return cluster
 
 
-def _steps_of(cluster: Cluster) -> list[Step]:
+def steps_of(cluster: Cluster) -> list[Step]:
     """Converts a run's deliveries, timeouts and actions to steps that can be replayed one by one.
 
     Link faults are omitted, because a lost message is simply never delivered in the replay. Only
@@ -172,7 +172,7 @@ def _steps_of_run(run: Run) -> tuple[Cluster, list[Step]]:
     return run.cluster([step["step"] for step in run.steps].count("start")), steps
 
 
-def _watch_for(invariant: str) -> Watch:
+def watch_for(invariant: str) -> Watch:
     return lambda: lambda cluster: any(v["invariant"] == invariant for v in cluster.violations)
 
 
@@ -191,8 +191,11 @@ def _watch_states(is_reached: Callable[[Any, Any], bool]) -> Watch:
     return watch
 
 
-class _Trials:
+class Trials:
     """Replays subsets of a run's steps, to test whether they still violate the invariant."""
+
+    #: Errors of the protocol that must not be mistaken for a step that is not possible.
+    errors: tuple[type[Exception], ...] = ()
 
     def __init__(self, start: Cluster, watch: Watch) -> None:
         self._start, self._watch = start, watch
@@ -213,6 +216,8 @@ class _Trials:
             cluster.run(until=step["at_ms"])
             try:
                 taken.append(take(cluster, step, alike=True))
+            except self.errors:
+                raise
             except ValueError:
                 continue
             if is_broken(cluster):
@@ -220,7 +225,7 @@ class _Trials:
         return None
 
 
-def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> list[T]:
+def ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> list[T]:
     """Removes steps from a failing list until every remaining step is needed for the failure.
 
     This is Zeller and Hildebrandt's delta debugging algorithm, ddmin.
@@ -263,7 +268,7 @@ def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T
 
     Minimal means that ``fails`` becomes false if any single step is removed.
     """
-    return _ddmin(list(steps), lambda some: list(some) if fails(some) else None)
+    return ddmin(list(steps), lambda some: list(some) if fails(some) else None)
 
 
 def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
@@ -309,9 +314,9 @@ def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> 
         if invariant is None or invariant == run.name:
             start, steps = _steps_of_run(run)
             reached = run._is_reached
-            watch = _watch_for(run.name) if reached is None else _watch_states(reached)
+            watch = watch_for(run.name) if reached is None else _watch_states(reached)
             cause = "the run was pickled without its predicate, or that depends on time"
-            return _shrunk(run.name, steps, _Trials(start, watch), start, len(run), cause)
+            return _shrunk(run.name, steps, Trials(start, watch), start, len(run), cause)
         run = run.cluster()
     if not isinstance(run, (Trace, Cluster)):
         raise ValueError(
@@ -337,21 +342,21 @@ def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> 
             found = [v for v in found if v["invariant"] == invariant]
         name = found[0]["invariant"] if found else str(invariant)
         last = found[0]["step"] if found else None
-        watch = _watch_for(name)
+        watch = watch_for(name)
     if last is None:
         broke = sorted({v["invariant"] for v in cluster.violations})
         raise ValueError(
             f"invariant={invariant!r}: the run does not break it; it breaks "
             f"{', '.join(broke) or 'nothing that it was asked to watch'}"
         )
-    before = [step for step in _steps_of(cluster) if step["event"] <= last]
-    trials = _Trials(_by_hand(cluster, record=False), watch)
+    before = [step for step in steps_of(cluster) if step["event"] <= last]
+    trials = Trials(by_hand(cluster, record=False), watch)
     cause = "the violation depends on something else, such as write delays or a link"
-    return _shrunk(name, before, trials, _by_hand(cluster, record=True), len(before), cause)
+    return _shrunk(name, before, trials, by_hand(cluster, record=True), len(before), cause)
 
 
 def _shrunk(
-    name: str, before: list[Step], trials: _Trials, start: Cluster, length: int, cause: str
+    name: str, before: list[Step], trials: Trials, start: Cluster, length: int, cause: str
 ) -> ShrunkRun:
     """Shrinks the steps ``before``. If they break nothing, the error names ``cause``."""
     steps = trials.violating(before)
@@ -360,7 +365,7 @@ def _shrunk(
             f"invariant={name!r}: the run does not break it when its {in_steps(length)} are "
             f"replayed; {cause}"
         )
-    steps = _ddmin(steps, trials.violating)
+    steps = ddmin(steps, trials.violating)
     # Space the steps evenly in time, so that plots are easier to read. Keep the original times if
     # the new times change the replay, for example so that the violation disappears.
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]

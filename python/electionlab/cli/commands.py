@@ -24,6 +24,7 @@ from electionlab.cli import (
     start,
     study,
     sweep,
+    test_raft,
 )
 from electionlab.cli.options import command
 from electionlab.cli.output import prepare_streams
@@ -143,6 +144,11 @@ COMMANDS: dict[str, dict[str, _Entry]] = {
     "Your own system": {
         "audit": (audit.audit, "0 success; 2 usage error or unreadable logs"),
         "advise": (advise.advise, "0 success; 1 no setting can be recommended; 2 usage error"),
+        "test-raft": (
+            test_raft.test_raft,
+            "0 passed; 1 a broken rule, or the program misbehaved; 2 usage error; 3 no verdict, as "
+            "after a build error",
+        ),
         "conform": (conform.conform, "0 valid; 1 invalid; 2 usage error; 3 unknown"),
     },
 }

@@ -1,4 +1,4 @@
-"""Checks whether a recorded run obeys Raft's rules; see docs/guides/your_own_raft.md.
+"""Checks whether a recorded run obeys Raft's rules; see docs/guides/judging_a_record.md.
 
 The readers `etcd`, `native` and `text` turn a file into a `Record`, which is a list of events. If
 the record is complete, the module `replay` reconstructs every server's state. If events are

@@ -5,6 +5,8 @@ from __future__ import annotations
 import collections
 import hashlib
 import json
+import math
+import time
 import weakref
 from collections.abc import Callable
 from typing import Any
@@ -25,11 +27,18 @@ class NotRepeatableError(ValueError):
     """Raised when a run cannot go on from an earlier state, because the program now differs."""
 
 
+class OutOfTimeError(Exception):
+    """Raised for a request after `Replicas.deadline`."""
+
+
 class Replicas:
     """Answers requests from the record of earlier steps, and asks the program for new ones.
 
     Attributes:
         asked: How many requests the program has answered.
+        launched: How many processes have been started.
+        deadline: The value of `time.monotonic` after which the program is asked nothing more.
+        election_only: Whether to act as if the program had said that it only elects.
         difference: The first sign that the program does not repeat itself, or "".
     """
 
@@ -40,7 +49,9 @@ class Replicas:
         self._processes: dict[int, Process] = {}
         #: The step after which each node's process is.
         self._at: dict[int, Step] = {}
-        self.asked = 0
+        self.asked = self.launched = 0
+        self.deadline = math.inf
+        self.election_only = False
         self.difference = ""
 
     def step(self, node: int, before: Step | None, request: dict[str, Any]) -> Step:
@@ -72,10 +83,16 @@ class Replicas:
         return step
 
     def _ask(self, node: int, line: bytes) -> dict[str, Any]:
+        if time.monotonic() > self.deadline:
+            raise OutOfTimeError
         if node not in self._processes:
             self._processes[node] = self._launch()
+            self.launched += 1
         self.asked += 1
-        return self._processes[node].ask(line)
+        answer = self._processes[node].ask(line)
+        if self.election_only and line.startswith(b'{"op":"start"'):
+            answer["election_only"] = True
+        return answer
 
     def _return_to(self, node: int, target: Step | None) -> None:
         """Brings the node's process to the state after ``target``, or makes it ready to start."""

@@ -19,7 +19,7 @@ import pytest
 import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.graph import label_of
-from electionlab.checker.shrinking import _by_hand, _Trials, _watch_for
+from electionlab.checker.shrinking import Trials, by_hand, watch_for
 from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
 from tests.waiting import DEADLINE_S, read_until
 
@@ -343,7 +343,7 @@ def test_shrinking_gives_a_short_run_in_which_every_step_is_needed(
     assert broken(run.cluster())
     assert not broken(run.cluster(len(run) - 1))
     # Removing any step removes the violation. Steps that become impossible are skipped.
-    trials = _Trials(_by_hand(cluster, record=False), _watch_for(invariant))
+    trials = Trials(by_hand(cluster, record=False), watch_for(invariant))
     for left_out in range(len(run)):
         rest = run.steps[:left_out] + run.steps[left_out + 1 :]
         assert trials.violating(rest) is None, left_out
@@ -410,7 +410,7 @@ def test_a_run_that_cannot_be_shrunk_is_refused_by_name() -> None:
 
 def test_no_event_happens_spontaneously_in_a_manual_run() -> None:
     cluster = lease()
-    still = _by_hand(cluster, record=True)
+    still = by_hand(cluster, record=True)
     events = still.event_count
     still.run_for(1e6)
     assert still.event_count == events

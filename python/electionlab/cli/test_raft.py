@@ -1,0 +1,133 @@
+"""The command `test-raft`, which runs your own Raft in virtual time and tries to break it."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+from importlib import resources
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from electionlab.cli.arguments import byte_count, duration_ms
+from electionlab.cli.options import AsJson, Quiet, Seed
+from electionlab.cli.output import check_output_files, print_json, print_lines, write_file
+
+
+def test_raft(
+    program: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="FOLDER | FILE.py | -- COMMAND...",
+            help="A solution of MIT's course 6.5840, or a program that speaks the line protocol.",
+        ),
+    ] = None,
+    example: Annotated[
+        bool, typer.Option("--example", help="Test a packaged Raft with a bug.")
+    ] = False,
+    skeleton: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE.py", help="Write a Python node for you to fill in, and stop."),
+    ] = None,
+    election_only: Annotated[
+        bool, typer.Option("--election-only", help="Test only elections, for a Raft without a log.")
+    ] = False,
+    schedule: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Play only this schedule.")
+    ] = None,
+    runs: Annotated[
+        int | None, typer.Option(help="Runs per schedule; by default each has its own number.")
+    ] = None,
+    seed: Seed = 0,
+    time_limit: Annotated[
+        str, typer.Option(metavar="TIME", help="End without a verdict after this real time.")
+    ] = "10min",
+    timeout: Annotated[
+        str, typer.Option(metavar="TIME", help="The real time that one answer may take.")
+    ] = "10s",
+    memory: Annotated[
+        str, typer.Option(metavar="BYTES", help="The memory that each node may use.")
+    ] = "1000MB",
+    html: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE", help="The debugger page of a failing run; by default test-raft.html."
+        ),
+    ] = None,
+    as_json: AsJson = False,
+    quiet: Quiet = False,
+) -> None:
+    """Run your own Raft in virtual time, and try to break it.
+
+    The lab starts one process per node, controls its clock and its network, and checks every answer
+    against the rules of Raft. For a failure, it prints the rule, a shrunk run and a command that
+    repeats it, and writes a debugger page. The program runs with your rights, so use a sandbox for
+    other people's programs.
+
+    \b
+    Examples:
+      electionlab test-raft --example
+      electionlab test-raft ./my-6.5840
+      electionlab test-raft --skeleton my_raft.py
+      electionlab test-raft my_raft.py --election-only
+      electionlab test-raft --json -- java -jar node.jar
+    """  # noqa: D301
+    from electionlab.programs import EXAMPLE, run
+    from electionlab.programs.result import RaftTest
+
+    try:
+        if bool(program) + example + (skeleton is not None) != 1:
+            raise ValueError("give one of FOLDER, FILE.py, -- COMMAND, --example and --skeleton")
+        check_output_files(html=html, skeleton=skeleton)
+        if skeleton is not None:
+            _write_skeleton(skeleton)
+            return
+        program = program or [str(EXAMPLE)]
+        result = run.test_raft(
+            program if len(program) > 1 else program[0], seed=seed, runs=runs, schedule=schedule,
+            election_only=election_only,
+            time_limit_s=duration_ms("--time-limit", time_limit) / 1000,
+            timeout_s=duration_ms("--timeout", timeout) / 1000,
+            memory_mb=byte_count("--memory", memory) // 10**6, progress=False if quiet else None,
+        )  # fmt: skip
+    except ValueError as error:
+        if as_json:
+            print_json(RaftTest(verdict="unknown", sentence=str(error)).summary() | {"html": None})
+        raise
+    if not as_json:
+        print_lines(str(result))
+    page = None
+    if result.cluster is not None:
+        try:
+            write_file("html", chosen := html or _default_page(), result.to_html)
+            page = str(chosen)
+        except ValueError as error:
+            # The verdict stands, also in a folder that is read-only.
+            print_lines(f"error: {error}", err=True)
+    if as_json:
+        print_json(result.summary() | {"html": page})
+    raise typer.Exit({"passed": 0, "failed": 1, "unknown": 3}[result.verdict])
+
+
+def _write_skeleton(path: Path) -> None:
+    if path.exists():
+        raise ValueError(f"--skeleton {str(path)!r}: must be a new file, but it exists")
+    text = resources.files("electionlab.programs").joinpath("skeleton.py").read_bytes()
+    write_file("skeleton", path, lambda to: to.write_bytes(text))
+
+
+def _default_page() -> Path:
+    """Returns the first name that is free, or is that of an earlier page of this command."""
+    from electionlab.programs.result import PAGE_TITLE
+
+    def is_usable(path: Path) -> bool:
+        with contextlib.suppress(OSError):
+            if path.is_file() and not path.is_symlink():
+                with path.open("rb") as file:
+                    return f"<title>{PAGE_TITLE}".encode() in file.read(2000)
+        return not os.path.lexists(path)
+
+    names = (f"test-raft-{n}.html" if n > 1 else "test-raft.html" for n in itertools.count(1))
+    return next(filter(is_usable, map(Path, names)))

@@ -1,0 +1,156 @@
+"""The result of `electionlab.test_raft`."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import textwrap
+from typing import Any, Literal
+
+from electionlab._util.call_errors import explained
+from electionlab._util.untrusted import shown
+from electionlab.cluster.cluster import Cluster
+from electionlab.programs.shrinking import histories
+from electionlab.programs.story import Story
+
+#: How the title of a result's page begins.
+PAGE_TITLE = "test-raft: "
+#: How many steps are printed, and get a bookmark in the page.
+_SHOWN_STEPS = 60
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class RaftTest:
+    """The result of `test_raft`. Print it to read the answer.
+
+    Attributes:
+        verdict: "passed", "failed", or "unknown" if the test could not be completed.
+        rule: The broken rule, or None; docs/reference/test_raft.md lists the rules.
+        statement: That rule in one sentence, or "".
+        paper: The section or figure of the extended Raft paper that has the rule, or "".
+        sentence: The reason for the verdict, such as what the program did.
+        steps: The failing run, with one sentence per step.
+        steps_before: How many steps that run had before it was shrunk, or None.
+        output: The program's standard error or the compiler's output, if it explains the verdict.
+        schedule: The schedule of the run that ended the test, or None.
+        seed: The seed of that run, or else of the test.
+        repeat: A shell command that repeats that run, or else the test.
+        repeatable: Whether the program gave the same answers twice, or None if that is not known.
+        runs: The number of completed runs of each schedule.
+        missed: By schedule, why runs did not reach its situation, and how many.
+        totals: The requests, elections, commits and faults of all runs.
+        unchecked: The rules that could not be checked, each with the reason.
+        notes: What the adapter did, and what was left out.
+        warnings: What was odd but broke no rule.
+        cluster: The failing run as a recorded cluster, or None.
+    """
+
+    verdict: Literal["passed", "failed", "unknown"]
+    rule: str | None = None
+    statement: str = ""
+    paper: str = ""
+    sentence: str
+    steps: tuple[str, ...] = ()
+    steps_before: int | None = None
+    output: str = ""
+    schedule: str | None = None
+    seed: int = 0
+    repeat: str = ""
+    repeatable: bool | None = None
+    runs: dict[str, int] = dataclasses.field(default_factory=dict)
+    missed: dict[str, dict[str, int]] = dataclasses.field(default_factory=dict)
+    totals: dict[str, int] = dataclasses.field(default_factory=dict)
+    unchecked: dict[str, str] = dataclasses.field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    cluster: Cluster | None = dataclasses.field(default=None, compare=False)
+
+    def summary(self) -> dict[str, Any]:
+        """Returns the attributes except `cluster` as a dictionary, as ``--json`` prints them."""
+        return {name: value for name, value in vars(self).items() if name != "cluster"}
+
+    def __repr__(self) -> str:
+        return f"<RaftTest {self.verdict}: {shown(self.sentence, 200)}>"
+
+    def __str__(self) -> str:
+        lines = [self.verdict + (f": {self.rule}" if self.rule else "")]
+        if self.statement:
+            place = f"section {self.paper}" if self.paper[:1].isdigit() else self.paper
+            source = f" (Raft paper, {place})" if place else ""
+            lines += _wrapped(f"The rule: {self.statement[:-1]}{source}.")
+        lines += _wrapped(_headline(self.sentence))
+        lines += self._run()
+        if self.output:
+            lines += ["", *(f"  | {line}" for line in self.output.splitlines()), ""]
+        if self.verdict != "failed":
+            lines += self._coverage()
+        for kind, texts in (("Note", self.notes), ("Warning", self.warnings)):
+            lines += [line for text in texts for line in _wrapped(f"{kind}: {text.rstrip('.')}.")]
+        if self.verdict == "failed" and self.schedule:
+            lines.append(f"Repeat it: {self.repeat}")
+        return "\n".join(shown(line.expandtabs(4), 1000) for line in lines).rstrip()
+
+    def _run(self) -> list[str]:
+        if not self.steps:
+            return []
+        shrunk = f", shrunk from {self.steps_before:,} steps" if self.steps_before else ""
+        lines = ["", f"The run (schedule {self.schedule}, seed {self.seed}{shrunk}):"]
+        skipped = max(0, len(self.steps) - _SHOWN_STEPS)
+        if skipped:
+            lines.append(f"      ({_count(skipped, 'earlier step')})")
+        for number, step in enumerate(self.steps[skipped:], skipped + 1):
+            lines += _wrapped(f"{number:>4}  {step}", indent=10)
+        return lines if self.output else [*lines, ""]
+
+    def _coverage(self) -> list[str]:
+        lines = []
+        if any(self.runs.values()):
+            runs = ", ".join(f"{count} {name}" for name, count in self.runs.items())
+            totals = ", ".join(f"{count:,} {name}" for name, count in self.totals.items())
+            lines += _wrapped(f"Runs: {runs}.") + _wrapped(f"In all: {totals.replace('_', ' ')}.")
+        for name, reasons in self.missed.items():
+            for reason, count in reasons.items():
+                lines += _wrapped(f"Missed in {count} of {self.runs[name]} {name}: {reason}.")
+        for reason in dict.fromkeys(self.unchecked.values()):
+            rules = ", ".join(rule for rule, why in self.unchecked.items() if why == reason)
+            lines += _wrapped(f"Not checked: {rules} ({reason}).")
+        return lines
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        printer.text(str(self))
+
+    def to_html(self, path: str | os.PathLike[str]) -> None:
+        """Writes the failing run as a debugger page, which opens at the violation.
+
+        Raises:
+            ValueError: There is no failing run.
+            OSError: The file cannot be written.
+        """
+        if self.cluster is None:
+            raise ValueError(f"path={path!r}: there is no failing run to write")
+        history = self.cluster.history
+        bookmarks = {}
+        if history and history.broken:
+            story, lengths = Story(history), [h.length if h else 0 for h in histories(self.cluster)]
+            numbered = list(enumerate(zip(story.sentences, story.lines, strict=True), 1))
+            for number, (sentence, line) in numbered[-_SHOWN_STEPS:]:
+                event = next(event for event, length in enumerate(lengths) if length >= line)
+                bookmarks[f"Step {number}: {sentence}."] = event
+        bookmarks[shown(_headline(self.sentence), 400)] = self.cluster.event_count
+        title = f"{PAGE_TITLE}{self.rule}"
+        self.cluster.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
+
+
+def _headline(sentence: str) -> str:
+    return sentence[:1].upper() + sentence[1:].removesuffix(".") + "."
+
+
+def _wrapped(text: str, indent: int = 4) -> list[str]:
+    return textwrap.wrap(
+        text, 96, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
+    )
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"

@@ -1,0 +1,145 @@
+"""`test_raft` and its command: verdicts, shrunk runs, pages and exit codes."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+import electionlab as el
+from electionlab.cli import app
+from electionlab.programs import EXAMPLE, shrinking
+from electionlab.programs.judge import CHECKED
+from electionlab.programs.statements import STATEMENTS
+
+pytestmark = [pytest.mark.needs("posix"), pytest.mark.slow]
+
+RAFT = [sys.executable, str(Path(__file__).with_name("raft.py"))]
+RESTART = {"schedule": "voter-restarts", "runs": 1}
+
+
+@pytest.fixture(autouse=True)
+def in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def changed_example(old: str, new: str) -> str:
+    text = EXAMPLE.read_text(encoding="utf-8")
+    assert old in text
+    Path("node.py").write_text(text.replace(old, new), encoding="utf-8")
+    return "node.py"
+
+
+def command(*words: str) -> tuple[int, dict[str, Any]]:
+    done = CliRunner().invoke(app, ["test-raft", "--json", "--quiet", *words])
+    return done.exit_code, json.loads(done.stdout)
+
+
+def test_every_rule_has_a_statement() -> None:
+    assert set(CHECKED) <= set(STATEMENTS)
+
+
+def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> None:
+    Path("test-raft.html").write_text("mine")
+    code, found = command("--example")
+    assert (code, found["rule"], found["repeatable"]) == (1, "one_vote_per_term", True)
+    assert len(found["steps"]) <= 5 < found["steps_before"]
+    later, earlier, restart = (
+        found["steps"][int(n) - 1] for n in re.findall(r"step (\d+)", found["sentence"])
+    )
+    assert later is found["steps"][-1]
+    assert "grants" in earlier
+    assert "restarts" in restart
+    assert earlier.split()[:2] == later.split()[:2]
+    code, again = command(*shlex.split(found["repeat"])[2:])
+    assert (code, again["steps"], sum(again["runs"].values())) == (1, found["steps"], 1)
+    assert found["html"] == again["html"] == "test-raft-2.html"
+    assert Path("test-raft.html").read_text() == "mine"
+
+
+def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
+    node = changed_example("(term=self.term)", "(term=self.term, voted_for=self.voted_for)")
+    result = el.test_raft(node, runs=1)
+    assert (result.verdict, result.repeatable, result.cluster) == ("passed", True, None)
+    assert result.totals["elections"] > 0 == result.totals["commits"]
+    assert "figure-8" not in result.runs
+    assert "log_matching" in result.unchecked
+    assert all(name in str(result) for name in (*result.runs, *result.unchecked))
+
+
+def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
+    node = changed_example("in (None, sender)", "in (None, *self.peers)")
+    Path(node).write_text(
+        Path(node).read_text().replace("election_only =", "tick_ms = 10; election_only =")
+    )
+    result = el.test_raft(node, schedule="random-faults", runs=30)
+    assert result.rule == "one_vote_per_term"
+    assert len(result.steps) == 4
+    assert result.cluster.violations[0]["invariant"] == result.rule
+
+
+def test_shrinking_that_runs_out_of_work_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shrinking, "WORK", 0)
+    result = el.test_raft(EXAMPLE, **RESTART)
+    assert (result.rule, result.steps_before) == ("one_vote_per_term", None)
+    assert any("shrinking" in note for note in result.notes)
+    result.to_html("page.html")
+
+
+def test_a_program_that_never_repeats_itself_still_gets_its_failing_run() -> None:
+    node = changed_example("self.random.uniform", "__import__('random').uniform")
+    result = el.test_raft(node, **RESTART)
+    assert (result.rule, result.repeatable) == ("one_vote_per_term", False)
+    assert result.steps
+    assert result.warnings
+    result.to_html("page.html")
+
+
+def test_a_crash_is_shrunk_and_shows_the_standard_error() -> None:
+    result = el.test_raft(changed_example("self.votes.add(sender)", "1 / 0"), schedule="late-votes")
+    assert (result.verdict, result.rule, len(result.steps)) == ("failed", "no_crash", 3)
+    assert "ZeroDivisionError" in result.output
+
+
+def test_a_wrong_answer_fails_and_shows_the_steps_before_it() -> None:
+    result = el.test_raft(changed_example('self.role = "leader"', 'self.role = "king"'))
+    assert (result.verdict, result.rule) == ("failed", "line_protocol")
+    assert result.steps
+
+
+def test_the_skeleton_elects_nobody_and_is_never_overwritten() -> None:
+    assert CliRunner().invoke(app, ["test-raft", "--skeleton", "node.py"]).exit_code == 0
+    assert command("--skeleton", "node.py")[0] == 2
+    code, found = command("node.py")
+    assert (code, found["rule"]) == (1, "majority_elects")
+    assert Path(found["html"]).exists()
+
+
+def test_a_test_that_is_cut_short_does_not_pass() -> None:
+    code, found = command("--time-limit", "300ms", "--runs", "100000", "--", *RAFT)
+    assert (code, found["verdict"]) == (3, "unknown")
+
+
+def test_election_only_leaves_out_the_log_of_a_program_that_has_one() -> None:
+    result = el.test_raft(RAFT, schedule="random-faults", runs=1, election_only=True)
+    assert (result.verdict, result.totals["commits"]) == ("passed", 0)
+
+
+@pytest.mark.parametrize(
+    ("words", "code"),
+    [
+        (["missing"], 2),
+        (["--example", "--schedule", "nope"], 2),
+        (["--", "no-such-program", "x"], 3),
+        (["--", sys.executable, "-c", "("], 3),
+    ],
+)
+def test_every_outcome_without_a_verdict_is_json_too(words: list[str], code: int) -> None:
+    exit_code, found = command(*words)
+    assert (exit_code, found["verdict"], found["html"]) == (code, "unknown", None)
