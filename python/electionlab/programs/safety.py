@@ -7,6 +7,7 @@ could stay hidden inside a node, the schedule goes on until the node must show i
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Callable, Sequence
 
 from electionlab.programs.schedule import Schedule
@@ -162,14 +163,17 @@ def _figure_8(script: Script) -> None:
 def _late_append(script: Script) -> None:
     """The exhibit truncate-on-stale-append."""
     a, b, c = _cast(script)
-    for with_entry in script.random.sample([False, True], 2):
+    for what in ("entry", "heartbeat", "copy"):
         _lead(script, a, [b, c])
-        if with_entry:
-            value = script.propose(a)
-            late = script.exchange(a, b, lambda m, v=value: script.covers(m, v))  # type: ignore[misc]
-        else:
+        if what == "heartbeat":
             late = script.heartbeat(a, b)
-        script.replicate(a, [b], script.propose(a, 2))
+        else:
+            late = script.exchange(a, b, functools.partial(script.covers, value=script.propose(a)))
+        value = script.propose(a, 2)
+        if what == "copy":
+            # The follower then gets the new entries before it can hear that the first is committed.
+            script.deliver(late, keep=True)
+        script.replicate(a, [b], value)
         script.take()
         script.deliver(late)
         _lead(script, b, [c])

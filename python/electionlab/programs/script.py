@@ -293,7 +293,8 @@ class Script:
     def canvass(self, node: int, voters: Sequence[int], rivals: Sequence[int] = ()) -> list[Sent]:
         """Asks the voters in turn until a majority grants, and returns those votes, taken.
 
-        Refusals are delivered. The rivals become candidates of the same term. Their requests stay in flight.
+        Refusals are delivered. The rivals become candidates of the same term. Their requests stay
+        in flight.
         """
         for sticky in (self.sticky, True):
             self.sticky = sticky
@@ -328,8 +329,14 @@ class Script:
             raise MissedError("a candidate did not lead although a majority had voted for it")
 
     def elect(self, node: int, voters: Sequence[int]) -> None:
-        """Makes a node the leader of a new term. None of its messages as leader is delivered."""
-        self.win(node, self.canvass(node, voters))
+        """Makes a node the leader of a new term. None of its messages as leader is delivered.
+
+        Its messages of earlier terms are lost, so that they do not disturb the schedule.
+        """
+        votes = self.canvass(node, voters)
+        self.take(sender=node)
+        self.take(receiver=node)
+        self.win(node, votes)
         self.take(kinds=VOTING)
 
     # --- replication ---
