@@ -288,7 +288,9 @@ class Judge(Replay):
         s = n.server
         last, last_term = _position(body, "last")
         m = Message("VoteRequest", to, s.name, body["term"], at=last, at_term=last_term)
-        longest, s.log = s.log, s.log.prefix(n.sure)
+        # It is harmless to repeat a vote, or to vote for the winner, without comparing the logs.
+        settled = to in (s.vote, self._leaders.get(s.term, (NOBODY,))[0])
+        longest, s.log = s.log, s.log.prefix(0 if settled else n.sure)
         s.request = Request(m, self._line, Log(), s.log, 0)
         try:
             self._grant(s, self._event(n), to)

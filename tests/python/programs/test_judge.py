@@ -188,6 +188,8 @@ ALLOWED: dict[str, Story] = {
         r.says(1, commit_index=3)),
     "a pre-vote is a RequestVote of the next term": lambda r: (
         r.says(2, ask(2, 2, 1), role="candidate"), r.replies(3, 2, ask(2, 2, 1), term=0)),
+    "a late request of the winner is granted": lambda r: (
+        r.replies(2, 1, ask(1)), r.replies(3, 1, BOTH), r.replies(3, 1, ask(1))),
     "terms are skipped": lambda r: r.elects(2, 3, ask(10, 2, 1)),
 }  # fmt: skip
 
