@@ -454,6 +454,8 @@ class UserProtocol:
             appears in ``cluster.violations``. `check` and `soak` test them too.
         untolerated: The kinds of fault that the protocol is not meant to survive, such as
             ``("lost disk",)``. `soak` leaves them out by default.
+        agrees_within_ms: How soon after the last repair `soak` requires that all nodes follow one
+            leader. The faults of a run last at least 1.5 times as long.
         message_labels: The short text that pictures write on each kind of message, such as
             ``{"Claim": "claim {id}"}``, where ``{id}`` is a field of the message. A pair of a text
             and a sign also chooses the symbol: "ask", "yes", "no", "entries" (data), "lead" (news
@@ -484,6 +486,7 @@ class UserProtocol:
     shown_values: Mapping[str, str] = {}
     invariants: Mapping[str, Callable[[ClusterState], bool]] = {}
     untolerated: tuple[str, ...] = ()
+    agrees_within_ms: float = 60_000.0
 
     _resource: Resource | None = None
 

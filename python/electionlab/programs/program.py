@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import os
 import random
+import threading
 import weakref
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -47,6 +48,9 @@ class Program(UserProtocol):
     There are two commands. ``Propose(value=7)`` is a client's request. ``Wait(ms=10_000)`` lets
     time pass at one node alone, until the node sends something or the time is up.
 
+    A program always starts cold, so it ignores ``initial_leader``. In a sweep, use an experiment
+    such as ``leader_crash(leader=None, warm_up_ms=2000)``.
+
     The program runs with your rights. Its processes end with `close`, at the end of a ``with``
     block, or when this object is no longer used.
 
@@ -72,6 +76,7 @@ class Program(UserProtocol):
     commands = ("Propose", "Wait")
     epochs = majority = True
     untolerated = ("lost disk",)
+    agrees_within_ms = 10_000.0
     invariants = {rule: functools.partial(_holds, rule) for rule in (*CHECKED, NO_CRASH)}  # noqa: RUF012
     message_labels = {  # noqa: RUF012
         "RequestVote": ("vote for me? T{term}", "ask"),
@@ -96,6 +101,11 @@ class Program(UserProtocol):
                 f"command={command!r}: must be a list of a program and its arguments, such as "
                 "['python', 'my_node.py']"
             )
+        variables = isinstance(env, Mapping) and all(
+            isinstance(text, (str, os.PathLike)) for pair in env.items() for text in pair
+        )
+        if env is not None and not variables:
+            raise ValueError(f"env={env!r}: must be a dict of strings, such as {{'DEBUG': '1'}}")
         super().__init__(whole_number("nodes", nodes, 1, MAX_SERVERS))
         self.command = [os.fspath(word) for word in command]
         self.env = None if env is None else dict(env)
@@ -104,6 +114,8 @@ class Program(UserProtocol):
         launch = functools.partial(Process, self.command, self.env, self.timeout_s, self.memory_mb)
         self._replicas = Replicas(launch, self.nodes)
         weakref.finalize(self, self._replicas.close)
+        #: Clusters on several threads share the processes and the judge.
+        self._lock = threading.Lock()
         self._judge = Judge(self.nodes)
         #: The history that the judge has read.
         self._judged: History | None = None
@@ -212,7 +224,8 @@ class Program(UserProtocol):
         before = self._replicas.steps[memory["step"]] if memory["step"] else None
         if before and before.crash:
             return {}
-        step = self._replicas.step(ctx.node, before, request)
+        with self._lock:
+            step = self._replicas.step(ctx.node, before, request)
         answer, now_ms = step.answer, request["now_ms"]
         memory["step"] = step.key
         if step.crash:
@@ -258,7 +271,8 @@ class Program(UserProtocol):
         for step in reversed(new):
             history = History(history, step)
             if history.broken is None:
-                history.broken = self._judge_last_step(history)
+                with self._lock:
+                    history.broken = self._judge_last_step(history)
         return history
 
     def _judge_last_step(self, history: History) -> BrokenRuleError | None:

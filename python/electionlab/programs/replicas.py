@@ -69,7 +69,7 @@ class Replicas:
             if before is None or self._at.get(node) is not before:
                 self._return_to(node, before)
             try:
-                answer = checked_answer(self._ask(node, line), request, node, self._nodes)
+                answer = self._ask(node, request, line)
                 step = self._at[node] = Step(key, before, node, request, answer)
             except BaseException as error:
                 self.close(node)
@@ -82,15 +82,20 @@ class Replicas:
         self._recent.append(step)
         return step
 
-    def _ask(self, node: int, line: bytes) -> dict[str, Any]:
+    def _ask(self, node: int, request: dict[str, Any], line: bytes = b"") -> dict[str, Any]:
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
         if node not in self._processes:
             self._processes[node] = self._launch()
             self.launched += 1
         self.asked += 1
-        answer = self._processes[node].ask(line)
-        if self.election_only and line.startswith(b'{"op":"start"'):
+        process = self._processes[node]
+        answer = process.ask(line or _encode(request).encode())
+        try:
+            checked_answer(answer, request, node, self._nodes)
+        except ProgramError as error:
+            raise process.error(error.kind, str(error)) from None
+        if self.election_only and request["op"] == "start":
             answer["election_only"] = True
         return answer
 
@@ -121,9 +126,7 @@ class Replicas:
     def _save(self, node: int) -> None:
         step = self._at.get(node)
         if step and step.saved is None and "save" in step.start.get("offers", ()):
-            request = {"op": "save"}
-            answer = self._ask(node, _encode(request).encode())
-            step.saved = checked_answer(answer, request, node, self._nodes)
+            step.saved = self._ask(node, {"op": "save"})
 
     def _replay(self, node: int, target: Step) -> bool:
         """Repeats the steps up to ``target``, and returns whether all answers were the same."""
@@ -135,12 +138,12 @@ class Replicas:
         if base is None:
             self._reset(node)
         elif base is not self._at.get(node) and base.saved is not None:
-            self._ask(node, _encode({"op": "load", "saved": base.saved["saved"]}).encode())
+            self._ask(node, {"op": "load", "saved": base.saved["saved"]})
         for step in reversed(path):
-            line = _encode(step.request)
-            again = checked_answer(self._ask(node, line.encode()), step.request, node, self._nodes)
+            again = self._ask(node, step.request)
             self._at[node] = step
             if again != step.answer:
+                line = _encode(step.request)
                 self.difference = self.difference or (
                     f"it answered {line[:200]} with {_encode(step.answer)[:300]}, and the next "
                     f"time with {_encode(again)[:300]}"

@@ -179,7 +179,7 @@ def sweep(
         common_random_numbers: Use the same seed at all points, so that they can be compared trial
             by trial. Their estimates are then not independent.
         until: A `Precision` rule that adds trials until an estimate is precise enough.
-        threads: The number of local threads; 0 uses all cores.
+        threads: The number of local threads; 0 uses all cores, or one for a `UserProtocol`.
         executor: Run the trials on a ``concurrent.futures.Executor`` or a Dask
             ``distributed.Client`` instead. Its workers need this package.
         save: The path of a journal, to which each chunk of trials is written when it finishes.
@@ -214,6 +214,8 @@ def sweep(
     wanted = _measures(measures, until)
     points = make_points(base, over or [{}], seed, common_random_numbers=common, measures=wanted)
     kept = None if measures is None else wanted
+    if not threads and all(isinstance(point.protocol, UserProtocol) for point in points):
+        threads = 1  # Python runs one handler at a time, so more threads only wait for each other
     runner = Runner(executor, threads, kept, saving=save is not None)
     journal = None
     if save is not None:

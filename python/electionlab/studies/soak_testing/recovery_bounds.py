@@ -11,6 +11,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from electionlab._util.validation import above_zero
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
@@ -185,7 +186,9 @@ def agreement_ms(protocol: Protocol | UserProtocol, faults_ms: float) -> float:
 
     The bound assumes that all nodes are up, and that every message arrives within 10 ms.
     """
-    if protocol.name not in GUARANTEES or not isinstance(protocol, Protocol):
+    if isinstance(protocol, UserProtocol):
+        return above_zero("agrees_within_ms", protocol.agrees_within_ms)
+    if protocol.name not in GUARANTEES:
         return DEFAULT_BOUND_MS
     defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
     options = defaults | protocol.options

@@ -1,0 +1,341 @@
+"""`Program` is an ordinary protocol of the lab."""
+
+import contextlib
+import gc
+import pickle
+import sys
+from pathlib import Path
+
+import pytest
+
+import electionlab as el
+from electionlab.programs import replicas
+from electionlab.programs.process import Process, ProgramError
+from electionlab.programs.replicas import NotRepeatableError
+
+pytestmark = pytest.mark.needs("posix")
+
+RAFT = [sys.executable, Path(__file__).with_name("raft.py")]
+#: A node that counts its requests. The first argument is a statement that changes the answer.
+COUNTER = """
+import json, os, sys
+for line in sys.stdin:
+    request = json.loads(line)
+    op = request["op"]
+    count = request["saved"] if op == "load" else 0 if op == "start" else count + (op != "save")
+    answer = {"role": "follower", "term": 0, "last_log_index": count}
+    exec(sys.argv[1])
+    print(json.dumps({"save": {"saved": count}, "load": {}}.get(op, answer)), flush=True)
+"""
+
+
+@pytest.fixture(scope="module")
+def raft():
+    with el.Program(RAFT) as program:
+        yield program
+
+
+@pytest.fixture
+def counter():
+    with contextlib.ExitStack() as stack:
+        yield lambda change="", nodes=1: stack.enter_context(
+            el.Program([sys.executable, "-S", "-c", COUNTER, change], nodes)
+        )
+
+
+@pytest.fixture
+def asked(monkeypatch):
+    """Records each request that reaches a process, as (process, op)."""
+    found, ask = [], Process.ask
+
+    def recording(self, line):
+        found.append((self, line.split(b'"')[3].decode()))
+        return ask(self, line)
+
+    monkeypatch.setattr(Process, "ask", recording)
+    return found
+
+
+def failover(program, seed=7):
+    cluster = el.Cluster(program, seed=seed)
+    first = cluster.run_until_leader().node
+    cluster.propose(17)
+    cluster.run_for(120)
+    cluster.crash(first)
+    cluster.run_until_leader()
+    cluster.restart(first)
+    cluster.propose(18)
+    cluster.run_for(200)
+    return cluster
+
+
+def requests(cluster, node=1):
+    return [step.request for step in cluster.history.steps() if step.node == node]
+
+
+def timer_times(cluster):
+    return [request["now_ms"] for request in requests(cluster) if request["op"] == "timer"]
+
+
+def count(cluster):
+    return cluster.history.latest[1].answer["last_log_index"]
+
+
+# --- a Raft in a cluster --------------------------------------------------------------------------
+
+
+@pytest.mark.slow
+def test_a_cluster_fails_over_and_a_restarted_node_gets_its_disk(raft):
+    cluster = failover(raft)
+    assert cluster.agreed
+    assert not cluster.violations
+    assert [step.answer["commit_index"] for step in cluster.history.latest.values()] == [2, 2, 2]
+    starts = [step.request for step in cluster.history.steps() if step.request["op"] == "start"]
+    assert [start["stored"] for start in starts[:3]] == [None] * 3
+    assert starts[3]["stored"]["log"] == [{"term": 1, "value": 17}]
+    assert len({start["seed"] for start in starts}) == 4
+
+
+@pytest.mark.slow
+def test_a_seed_gives_the_same_run_in_the_processes_of_a_pickled_copy(raft):
+    with pickle.loads(pickle.dumps(raft)) as copy:
+        assert failover(copy).trace.hash == failover(raft).trace.hash
+    assert failover(raft, seed=8).trace.hash != failover(raft).trace.hash
+
+
+@pytest.mark.slow
+def test_undo_and_a_second_run_ask_nothing(raft, asked):
+    cluster = failover(raft)
+    expected, length = cluster.trace.hash, cluster.history.length
+    asked.clear()
+    cluster.undo(10)
+    assert cluster.history.length < length
+    assert failover(raft).trace.hash == expected
+    assert not asked
+
+
+@pytest.mark.slow
+def test_a_run_that_goes_back_equals_one_that_never_did(raft):
+    def branch(cluster):
+        cluster.propose(99)
+        cluster.run_for(300)
+        assert not cluster.violations
+        return [step.answer for step in cluster.history.steps()]
+
+    cluster = el.Cluster(raft, seed=3)
+    cluster.run_until_leader()
+    events = cluster.event_count
+    cluster.crash("leader")
+    cluster.run_for(600)
+    cluster.undo(cluster.event_count - events)
+    with raft.replace() as other:
+        straight = el.Cluster(other, seed=3)
+        straight.run_until_leader()
+        assert branch(cluster) == branch(straight)
+
+
+@pytest.mark.slow
+def test_a_saved_trace_is_verified_by_new_processes(raft, tmp_path):
+    trace, path = failover(raft).trace, tmp_path / "run.jsonl"
+    trace.save(path)
+    with raft.replace() as other:
+        assert el.Trace.load(path, protocol=other).replay().trace.hash == trace.hash
+
+
+@pytest.mark.slow
+def test_a_trace_file_alone_starts_no_program(raft, tmp_path, asked):
+    trace, path = failover(raft).trace, tmp_path / "run.jsonl"
+    trace.save(path)
+    asked.clear()
+    with pytest.warns(UserWarning, match="read-only"):
+        assert el.Trace.load(path).hash == trace.hash
+    assert not asked
+
+
+@pytest.mark.slow
+def test_messages_are_readable_and_the_debugger_has_a_page(raft, tmp_path):
+    trace = failover(raft).trace
+    assert "vote_granted" in "".join(trace.lines())
+    trace.to_html(tmp_path / "run.html", title="A failover")
+    assert "A failover" in (tmp_path / "run.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_a_soak_proposes_values_and_finds_nothing(raft, asked):
+    soak = el.studies.soak(raft, faults=1, within_ms=3000, seed=1, progress=False)
+    assert (soak.broken, soak.runs > 0) == (0, True)
+    assert "propose" in {op for _, op in asked}
+
+
+@pytest.mark.slow
+def test_a_broken_rule_is_a_violation_that_shrinks():
+    with el.Program([*RAFT, "vote-not-stored"]) as program:
+        cluster = el.Cluster(program, seed=1)
+        cluster.run_for(1)
+        cluster.cut(1, 3)
+        cluster.command(1, "Wait", ms=10_000)
+        cluster.run_for(40)
+        cluster.crash(2)
+        cluster.restart(2)
+        cluster.command(3, "Wait", ms=10_000)
+        cluster.run_for(40)
+        rule = cluster.history.broken.rule
+        shrunk = el.checker.shrink(cluster)
+        assert shrunk.name == rule
+        assert len(shrunk) < shrunk.steps_before
+
+
+@pytest.mark.slow
+def test_a_sweep_gives_the_same_trials_on_several_threads(raft):
+    def trials(program, threads):
+        over = {"network.loss_probability": [0, 0.01, 0.02]}
+        crash = el.experiments.leader_crash(leader=None, warm_up_ms=500)
+        sweep = el.sweep(program, over, experiment=crash, trials=3, threads=threads, progress=False)
+        return sweep.to_frame()
+
+    with raft.replace() as other:
+        assert trials(other, 3).equals(trials(raft, 1))
+
+
+# --- going back -----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("offers", "expected", "processes"),
+    [
+        ([], ["start", *["timer"] * 5, "propose"], 2),
+        (["restart"], ["start", *["timer"] * 5, "propose"], 1),
+        (["save"], ["save", "load", "propose"], 2),
+        (["restart", "save"], ["save", "load", "propose"], 1),
+    ],
+)
+def test_a_fork_repeats_the_requests_or_loads_a_state(counter, asked, offers, expected, processes):
+    cluster = el.Cluster(counter(f"if op == 'start': answer['offers'] = {offers}"), seed=1)
+    cluster.run_for(55)
+    first, second = cluster.fork(), cluster.fork()
+    cluster.run_for(30)
+    first.propose(1, node=1)
+    assert len({process for process, _ in asked}) == processes
+    asked.clear()
+    second.propose(2, node=1)
+    assert [op for _, op in asked] == expected
+    cluster.run_for(10)
+    assert (count(cluster), count(first), count(second)) == (9, 6, 6)
+
+
+def test_a_run_goes_on_after_close_and_needs_no_cache(counter, monkeypatch):
+    monkeypatch.setattr(replicas, "_RECENT", 1)
+    program = counter("if count == 1: answer['store'] = 'early'")
+    cluster = el.Cluster(program, seed=1, record=False)
+    cluster.run_for(55)
+    program.close()
+    gc.collect()
+    cluster.run_for(10)
+    assert count(cluster) == 6
+    cluster.crash(1)
+    cluster.restart(1)
+    cluster.run_for(1)
+    assert requests(cluster)[-1]["stored"] == "early"
+
+
+def test_a_program_that_does_not_repeat_itself_is_replayed_from_the_record(counter):
+    cluster = el.Cluster(counter("answer['store'] = os.urandom(8).hex()"), seed=1)
+    cluster.run_for(55)
+    assert cluster.trace.replay().trace.hash == cluster.trace.hash
+    cluster.undo(2)
+    with pytest.raises(NotRepeatableError, match='"op":"start"'):
+        cluster.propose(1, node=1)
+
+
+# --- time -----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("change", "times"),
+    [
+        ("", [10, 20, 30, 40]),
+        ("if op == 'start': answer['tick_ms'] = 20", [20, 40]),
+        ("answer['wake_ms'] = request['now_ms'] + 12.5", [12.5, 25, 37.5]),
+        ("if op == 'start': answer['wake_ms'] = 7", [7]),
+        ("answer['wake_ms'] = None", []),
+        ("answer['wake_ms'] = -5", list(range(1, 46))),
+    ],
+    ids=["default", "ticks", "wake-ups", "once", "never", "in the past"],
+)
+def test_timers_come_as_the_program_asks(counter, change, times):
+    cluster = el.Cluster(counter(change), seed=1)
+    cluster.run_for(45.5)
+    assert timer_times(cluster) == times
+
+
+@pytest.mark.parametrize(
+    ("change", "now_ms", "times"),
+    [
+        ("", 10, [10, 20, 30]),
+        ("if op == 'start': answer['wake_ms'] = 30", 15, [30]),
+        ("answer['wake_ms'] = [30, None][count]", 15, []),
+        ("answer['wake_ms'] = [30, 20, None][count]", 15, [20]),
+    ],
+    ids=["ticks", "kept", "cancelled", "earlier"],
+)
+def test_a_request_between_timers(counter, change, now_ms, times):
+    cluster = el.Cluster(counter(change), seed=1)
+    cluster.run_for(15)
+    cluster.propose(1, node=1)
+    assert requests(cluster)[-1]["now_ms"] == now_ms
+    cluster.run_for(20)
+    assert timer_times(cluster) == times
+
+
+@pytest.mark.parametrize("wake", ["", "answer['wake_ms'] = request['now_ms'] + 10"])
+def test_wait_passes_time_at_one_node_until_it_sends(counter, wake):
+    send = "if count == 7: answer['send'] = [{'to': 2, 'message': {'kind': 'Own', 'to': [1]}}]"
+    cluster = el.Cluster(counter(f"{wake}\n{send}", nodes=2), seed=1)
+    cluster.run_for(1)
+    cluster.command(1, "Wait", ms=25)
+    assert timer_times(cluster) == [10, 20]
+    cluster.command(1, "Wait", ms=10_000)
+    assert (timer_times(cluster)[-1], cluster.now, len(requests(cluster, 2))) == (70, 1, 1)
+    cluster.run_for(15)
+    assert timer_times(cluster)[-2:] == [70, 80]
+    assert {"kind": "Own", "to": [1]} in [
+        request.get("message") for request in requests(cluster, 2)
+    ]
+
+
+# --- errors ---------------------------------------------------------------------------------------
+
+
+def test_a_crash_in_a_run_is_a_violation_with_the_traceback(counter):
+    cluster = el.Cluster(counter("1 / (3 - count)"), seed=1)
+    cluster.run_for(100)
+    assert cluster.history.broken.rule == "no_crash"
+    assert "ZeroDivisionError" in cluster.history.step.crash
+    assert len(cluster.violations) == 1
+
+
+@pytest.mark.parametrize(
+    ("change", "kind"), [("sys.exit(1)", "crash"), ("answer['term'] = -count", "output")]
+)
+def test_other_misbehavior_is_raised_with_the_stderr(counter, change, kind):
+    program = counter(f"print('last' + 'words', file=sys.stderr); {change}")
+    with pytest.raises(ProgramError, match="lastwords") as caught:
+        el.Cluster(program, seed=1).run_for(100)
+    assert caught.value.kind == kind
+
+
+def test_the_processes_end_when_the_program_is_no_longer_used(asked):
+    el.Cluster(el.Program([sys.executable, "-S", "-c", COUNTER, ""], 1), seed=1).run_for(1)
+    gc.collect()
+    with pytest.raises(ValueError, match="closed"):
+        asked[0][0].ask(b'{"op":"timer"}')
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [{"command": "python a.py"}, {"command": []}, {"nodes": 0}, {"timeout_s": 0}, {"memory_mb": 0},
+     {"env": {"A": 1}}, {"env": ["A"]}],
+)  # fmt: skip
+def test_a_wrong_argument_is_named(wrong):
+    with pytest.raises(ValueError, match=f"^{next(iter(wrong))}="):
+        el.Program(**{"command": ["cat"], **wrong})
