@@ -730,6 +730,19 @@ class UserProtocol:
         made = type(self)(**{**kept, **changes})
         return made if self._resource is None else made._with_workload(self._resource)
 
+    def _settings(self) -> dict[str, Any]:
+        """Returns the attributes that tell this object from others of its class."""
+        derived = (
+            "name",
+            "title",
+            "source",
+            "topology",
+            "_node_table",
+            "_given_graph",
+            "_original",
+        )
+        return {name: value for name, value in vars(self).items() if name not in derived}
+
     def _variant(self, **attributes: Any) -> Self:
         """Returns a shallow copy in which some attributes are changed."""
         variant = object.__new__(type(self))

@@ -108,7 +108,7 @@ class Program(UserProtocol):
             raise ValueError(f"env={env!r}: must be a dict of strings, such as {{'DEBUG': '1'}}")
         super().__init__(whole_number("nodes", nodes, 1, MAX_SERVERS))
         self.command = [os.fspath(word) for word in command]
-        self.env = None if env is None else dict(env)
+        self.env = None if env is None else {name: os.fspath(env[name]) for name in env}
         self.timeout_s = above_zero("timeout_s", timeout_s)
         self.memory_mb = whole_number("memory_mb", memory_mb, 1)
         launch = functools.partial(Process, self.command, self.env, self.timeout_s, self.memory_mb)
@@ -130,9 +130,12 @@ class Program(UserProtocol):
     def __exit__(self, *error: object) -> None:
         self.close()
 
+    def _settings(self) -> dict[str, Any]:
+        return {"command": self.command, "nodes": self.nodes, "env": self.env}
+
     def __reduce__(self) -> tuple[Any, ...]:
-        options = {"env": self.env, "timeout_s": self.timeout_s, "memory_mb": self.memory_mb}
-        return functools.partial(type(self), **options), (self.command, self.nodes)
+        options = {"timeout_s": self.timeout_s, "memory_mb": self.memory_mb, **self._settings()}
+        return functools.partial(type(self), **options), (), {"_resource": self._resource}
 
     # --- a node's state and handlers ---
 

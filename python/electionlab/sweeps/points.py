@@ -442,10 +442,7 @@ def _definition(protocol: Protocol | UserProtocol, work: Work) -> dict[str, Any]
     else:
         cls = type(protocol)
         definition["class"] = f"{cls.__module__}.{cls.__qualname__}"
-        derived = ("name", "title", "source", "topology", "_node_table", "_given_graph")
-        definition["options"] = plain_state(
-            {k: v for k, v in vars(protocol).items() if k not in derived}
-        )
+        definition["options"] = plain_state(protocol._settings())
         if protocol.topology.edges is not None:
             definition["edges"] = protocol.topology.edges
     return dict(canonical(definition))
