@@ -7,6 +7,8 @@ so it needs no Python.
 
 from __future__ import annotations
 
+import dataclasses
+import json
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -61,13 +63,23 @@ def show(
 
 
 def html_of(
-    trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
+    trace: Trace,
+    *,
+    title: str | None = None,
+    view: View = "simple",
+    opens_at: int | None = None,
+    **options: Any,
 ) -> str:
     """Returns the HTML of a standalone page for a run. The options are those of `Session`."""
     if isinstance(trace, ReadOnlyTrace):
         run = saved_run(trace, title, **options)
     else:
         run = Session(trace.replay(), **options).saved(title)
+    if opens_at is not None:
+        line, _, rest = run.recording.partition("\n")
+        head = json.loads(line)
+        head["opens_at"] = whole_number("opens_at", opens_at, 0, head["events"])
+        run = dataclasses.replace(run, recording=f"{json.dumps(head)}\n{rest}")
     return page_of(run.title, [run], view)
 
 

@@ -139,7 +139,9 @@ class RaftTest:
                 bookmarks[f"Step {number}: {sentence}."] = event
         bookmarks[shown(_headline(self.sentence), 400)] = self.cluster.event_count
         title = f"{PAGE_TITLE}{self.rule}"
-        self.cluster.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
+        self.cluster.trace.to_html(
+            path, title=title, bookmarks=bookmarks, view="full", opens_at=self.cluster.event_count
+        )
 
 
 def _headline(sentence: str) -> str:

@@ -679,6 +679,7 @@ class Trace:
         positions: Mapping[Any, tuple[float, float]] | None = None,
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
+        opens_at: int | None = None,
     ) -> None:
         """Writes a single HTML file that plays the run as an animation.
 
@@ -696,17 +697,19 @@ class Trace:
                 simple view shows each caption when the run reaches its event. In the full view,
                 click one to jump to it.
             view: The view that opens first.
+            opens_at: The number of the event at which the page opens, instead of the start.
 
         Raises:
             OSError: The file cannot be written.
             ValueError: A position refers to an unknown node or is not two finite numbers, or a
-                bookmark refers to an unknown event.
+                bookmark or ``opens_at`` refers to an unknown event.
         """
         from electionlab import debugger
 
         debugger.write_html(
-            self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
-        )
+            self, path, title=title, positions=positions, bookmarks=bookmarks, view=view,
+            opens_at=opens_at,
+        )  # fmt: skip
 
     def to_mermaid(
         self,
