@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import os
 import random
 import threading
@@ -80,6 +81,8 @@ class Program(UserProtocol):
     invariants = {rule: functools.partial(_holds, rule) for rule in (*CHECKED, NO_CRASH)}  # noqa: RUF012
     message_labels = {  # noqa: RUF012
         "RequestVote": ("vote for me? T{term}", "ask"),
+        "RequestVoteReply": "vote: {vote_granted}",
+        "AppendEntriesReply": "ok: {success}",
         "AppendEntries": ("append T{term}", "entries"),
         "Heartbeat": ("heartbeat T{term}", "beat"),
         "HeartbeatReply": ("ack", "ack"),
@@ -141,7 +144,7 @@ class Program(UserProtocol):
 
     def disk(self, node: int) -> dict[str, Any]:
         """Returns the disk, whose ``stored`` is the key of the step that last stored something."""
-        return {"stored": 0}
+        return {"content": "", "stored": 0}
 
     def memory(self, node: int) -> dict[str, Any]:
         """Returns what the lab knows of a process. ``clock_ms`` is the program's own time."""
@@ -248,7 +251,7 @@ class Program(UserProtocol):
             if name in answer:
                 memory[name] = answer[name]
         if "store" in answer:
-            ctx.disk["stored"] = step.key
+            ctx.disk.update(content=_outline(answer["store"]), stored=step.key)
             ctx.persist()
         for sent in answer.get("send", ()):
             fields = sent["message"]
@@ -299,6 +302,16 @@ def _now(ctx: NodeContext) -> float:
     if not memory["tick_ms"]:
         memory["clock_ms"] = max(memory["clock_ms"], round(ctx.clock_ms + memory["ahead_ms"], 3))
     return float(memory["clock_ms"])
+
+
+def _outline(stored: Any) -> str:
+    """Describes a stored value for the debugger, without the cost of writing out a whole log."""
+    if isinstance(stored, dict):
+        fields = itertools.islice(stored.items(), 8)
+        return ", ".join(f"{name:.20} {_outline(value):.60}" for name, value in fields)
+    if isinstance(stored, list):
+        return f"of length {len(stored)}"
+    return f"{stored:.20}..." if isinstance(stored, str) and stored[20:] else f"{stored!s:.20}"
 
 
 def _leader(step: Step, memory: dict[str, Any]) -> Any:

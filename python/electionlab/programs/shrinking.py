@@ -7,8 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from electionlab.checker import shrinking
-from electionlab.checker.counterexample import STEP_MS
-from electionlab.checker.shrinking import ShrunkRun
+from electionlab.checker.counterexample import STEP_MS, take
 from electionlab.cluster.cluster import Cluster
 from electionlab.programs.process import ProgramError
 from electionlab.programs.replicas import NotRepeatableError, OutOfTimeError, Replicas
@@ -22,6 +21,7 @@ WORK = 150_000
 _REQUEST, _LAUNCH = 2, 300
 #: Longer than any election timeout.
 _WAIT_MS = 10_000
+_REPLY_FIELDS = ("kind", "term", "vote_granted", "success", "match_index")
 
 Move = dict[str, Any]
 
@@ -113,8 +113,7 @@ def _without_routine(moves: list[tuple[Move, list[Step]]]) -> list[tuple[Move, l
             message = step.request.get("message")
             if message and message["kind"].endswith("Reply"):
                 link = step.request["from"], step.node
-                # The course's adapter numbers its calls in the field "rpc".
-                content = message | {"rpc": None}
+                content = [message.get(name) for name in _REPLY_FIELDS]
                 is_new |= replies.get(link) != content
                 replies[link] = content
             is_new |= changes(step)
@@ -182,5 +181,22 @@ def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
         past = cluster.fork()
         past.seek(next(e for e, h in enumerate(histories(cluster)) if h and h.broken))
         return past, False
-    start = shrinking.by_hand(cluster, record=True)
-    return ShrunkRun("", trials.best, start, 0, trials.count).cluster(), finished
+    return _replayed(shrinking.by_hand(cluster, record=True), trials.best), finished
+
+
+def _replayed(start: Cluster, moves: list[Move]) -> Cluster:
+    """Replays the moves. It drops the messages that never arrive, which would fill the pictures."""
+
+    def replay(keep: set[int] | None) -> Cluster:
+        cluster = start.fork()
+        for move in moves:
+            for event in cluster.pending if keep is not None else ():
+                if event.kind == "message" and event.message not in (keep or ()):
+                    cluster.drop(event)
+            cluster.run(until=move["at_ms"])
+            take(cluster, move)
+        return cluster
+
+    trace = replay(None).trace
+    rows = map(trace.row, range(len(trace)))
+    return replay({row["message"] for row in rows if row["kind"] == "deliver"})
