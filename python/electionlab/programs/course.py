@@ -15,18 +15,20 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
+from electionlab._util.untrusted import shown
 from electionlab.programs import course_probe
 from electionlab.programs.process import ProgramError, require_processes
 from electionlab.real.harness import golang
 from electionlab.real.harness.install import cache_folder
 
 _ADAPTER = Path(__file__).with_name("course_adapter")
-#: The first build also compiles Go's standard library, which takes about half a CPU minute.
+#: The first build also compiles Go's standard library, which takes about 20 CPU seconds.
 _BUILD_TIMEOUT_S = 600.0
 _ENV = {"GOMAXPROCS": "1"}
 _MAKE = re.compile(r"^func Make\(\s*\w+\s+\[\]\*labrpc\.ClientEnd", re.M)
 #: The course's tester has files in the raft package whose names do not end in _test.go.
-_TESTER = re.compile(r'^(import)?\s*"testing"|^type (rfsrv|Rfproxy) struct', re.M)
+_TESTER = re.compile(r"^type (config|Test|rfsrv|Rfproxy) struct", re.M)
+_TESTER_FILES = ("config.go", "test.go", "server.go", "proxy.go")
 _IMPORTS = re.compile(r'^import\s*(\((?://.*|[^)])*\)|.*")', re.M)
 _IMPORT = re.compile(r'//.*|/\*(?s:.*?)\*/|"([^"\n]+)"')
 #: The packages of the course that the adapter replaces.
@@ -36,21 +38,30 @@ _STAND_INS = {"labrpc": "labrpc/labrpc.go", "tester1": "tester/tester.go"}
 _RUNTIME = (
     # For synctest, waiting for a mutex or for a global channel is not being idle, so time would
     # stand still for ever if a solution slept with its mutex held.
-    ("runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
+    ("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
      "{} waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, "
      "waitReasonSyncRWMutexRLock: true, waitReasonChanReceive: true, waitReasonChanSend: true, "
      "waitReasonSelect: true, waitReasonSyncWaitGroupWait: true,"),
     # The real time must not decide who runs next: no preemption, and no hurry for a mutex.
-    ("proc.go", 'const haveSysmon = GOARCH != "wasm"', "const haveSysmon = false"),
-    ("sema.go", "func internal_sync_nanotime() int64 {",
+    ("runtime/proc.go", 'const haveSysmon = GOARCH != "wasm"', "const haveSysmon = false"),
+    ("runtime/sema.go", "func internal_sync_nanotime() int64 {",
      "{} if b := getg().bubble; b != nil { return b.now };"),
+    # Nor would time pass if a goroutine polled under a mutex and never slept.
+    ("runtime/proc.go", "func execute(gp *g, inheritTime bool) {", "{} labLocks = 0;"),
+    ("sync/runtime.go", 'import "unsafe"', "{}; func labLocking()"),
+    ("sync/mutex.go", "func (m *Mutex) Lock() {", "{} labLocking();"),
+    ("sync/rwmutex.go", "func (rw *RWMutex) RLock() {", "{} labLocking();"),
     # Everything random follows from the seed, and so does the time that initializers see.
-    ("select.go", "cheaprandn(uint32(norder + 1))", "labNext(&labOrders) % uint64(norder+1)"),
-    ("time.go", "t.rand = cheaprand()", "t.rand = uint32(labNext(&labOrders))"),
-    ("time.go", "return time_now()", "return 946684800 - int64(labSeed>>4), int32(labSeed&15), 0"),
-    ("rand.go", "func rand() uint64 {", "{} if labSeed != 0 { return labNext(&labDraws) };"),
-    ("rand.go", "func maps_rand() uint64 {", "{} if labSeed != 0 { return labSeed };"),
-    ("alg.go", "key[i] = bootstrapRand()", "key[i] = uint64(i+1) * 0x9e3779b97f4a7c15"),
+    ("runtime/select.go", "cheaprandn(uint32(norder + 1))",
+     "labNext(&labOrders) % uint64(norder+1)"),
+    ("runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(labNext(&labOrders))"),
+    ("runtime/time.go", "return time_now()",
+     "return 946684800 - int64(labSeed>>4), int32(labSeed&15), 0"),
+    ("runtime/rand.go", "func rand() uint64 {",
+     "{} if labSeed != 0 { return labNext(&labDraws) };"),
+    ("runtime/rand.go", "func maps_rand() uint64 {", "{} if labSeed != 0 { return labSeed };"),
+    ("runtime/alg.go", "key[i] = bootstrapRand()",
+     "key[i] = uint64(i+1) * 0x9e3779b97f4a7c15"),
 )  # fmt: skip
 
 
@@ -115,7 +126,8 @@ def _sources(package: Path) -> dict[str, str]:
     """Returns the texts of a package's Go files by name, without the tests and the tester."""
     files = (file for file in sorted(package.glob("[!._]*.go")) if file.is_file())
     texts = {file.name: _read(file) for file in files if not file.name.endswith("_test.go")}
-    return {name: text for name, text in texts.items() if not _TESTER.search(text)}
+    tester = [name for name in _TESTER_FILES if _TESTER.search(texts.get(name, ""))]
+    return {name: text for name, text in texts.items() if name not in tester}
 
 
 def _find_package(folder: Path) -> Path:
@@ -143,6 +155,7 @@ def _find_package(folder: Path) -> Path:
 def _module(package: Path) -> dict[str, str]:
     """Returns the files of a Go module with the solution and the adapter."""
     root = next((up for up in (package, *package.parents) if (up / "go.mod").is_file()), None)
+    is_module = root is not None
     if root is None:
         # Without a go.mod, Go compiles with the semantics of version 1.21.
         root, files = package.parent, {"go.mod": "module course\ngo 1.21\n"}
@@ -167,7 +180,7 @@ def _module(package: Path) -> dict[str, str]:
             return f'"{module}/electionlab/{name}"'
         if path.startswith(f"{module}/"):
             local = root / path.removeprefix(f"{module}/")
-        elif path.startswith(".") or name == "labgob" or "/src/" in path:
+        elif name and not is_module and (package.parent / name).is_dir():
             local = package.parent / name
         else:
             return match[0]
@@ -190,18 +203,18 @@ def _module(package: Path) -> dict[str, str]:
 
 def _compile(go: str, scratch: Path, program: Path) -> list[str]:
     """Compiles the module in ``scratch``, and returns notes for the user."""
-    runtime = Path(_go(go, scratch, "env", "GOROOT").strip(), "src", "runtime")
-    overlay = {str(runtime / "electionlab.go"): str(_ADAPTER / "runtime" / "electionlab.go")}
+    library = Path(_go(go, scratch, "env", "GOROOT").strip(), "src")
+    overlay = {str(library / "runtime/electionlab.go"): str(_ADAPTER / "runtime/electionlab.go")}
     notes = set()
     for name, old, new in _RUNTIME:
-        text = _read(Path(overlay.get(str(runtime / name), runtime / name)))
+        text = _read(Path(overlay.get(str(library / name), library / name)))
         if old not in text:
             notes.add(
                 "This version of Go is newer than the adapter, so runs may not repeat exactly, and "
                 "a solution that sleeps with its mutex held may hang. Go 1.26 is known to work."
             )
         changed = text.replace(old, new.replace("{}", old))
-        overlay[str(runtime / name)] = str(_write(scratch / "runtime" / name, changed))
+        overlay[str(library / name)] = str(_write(scratch / "library" / name, changed))
     listing = _write(scratch / "overlay.json", json.dumps({"Replace": overlay}))
     options = ("-mod=mod", "-trimpath", "-buildvcs=false", f"-overlay={listing}", f"-o={program}")
     _go(go, scratch / "module", "build", *options, *golang.FAST_BUILD, "./electionlab")
@@ -216,8 +229,10 @@ def _go(go: str, folder: Path, *arguments: str) -> str:
             encoding="utf-8", errors="replace", timeout=_BUILD_TIMEOUT_S, check=False,
         )  # fmt: skip
     except subprocess.TimeoutExpired:
-        text = f"Go did not finish building the solution within {_BUILD_TIMEOUT_S:g} s."
+        text = f"Go did not finish building the solution within {_BUILD_TIMEOUT_S:g} s"
         raise ProgramError("build", text) from None
     if done.returncode:
-        raise ProgramError("build", f"The solution does not compile.\n{done.stderr[:4000]}")
+        text = "the solution does not compile (without its tests and the course's tester)"
+        lines = (shown(line.expandtabs(4), 300) for line in done.stderr.splitlines()[-40:])
+        raise ProgramError("build", "\n  ".join([text, *lines]))
     return done.stdout

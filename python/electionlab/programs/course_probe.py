@@ -74,6 +74,8 @@ class _Run:
         self._open: dict[str, _Call] = {}
         self._cut_off: int | None = None
         self._settled = False
+        #: Whether all logs were equal and committed before the last proposal.
+        self._expecting = False
         self.calls: list[_Call] = []
         #: The index that Start returned and the leader's term, for each proposed value.
         self.proposed: dict[int, tuple[int | None, int]] = {}
@@ -89,14 +91,15 @@ class _Run:
             if not (leader := self._leader()):
                 return
             term = self._answers[leader]["term"]
-            for _ in range(2):
+            for second in (False, True):
+                self._expecting = second
                 value = _FIRST_VALUE + len(self.proposed)
                 answer = self._ask(leader, op="propose", value=value)
                 self.proposed[value] = answer.get("last_log_index"), term
                 self._pass(400)
             self._settled = True
             self._pass(400)
-            self._settled = False
+            self._settled = self._expecting = False
             for call in self.calls:
                 if not call.leads and (call.sender, call.term) == (leader, term):
                     call.agreed = True
@@ -140,7 +143,7 @@ class _Run:
             if message["kind"] == "Request":
                 leads = answer["role"] == "leader"
                 call = self._open[name] = _Call(message, node, answer["term"], leads, self._settled)
-                call.agreed = True if leads and self._settled else None
+                call.agreed = True if leads and self._expecting else None
                 self.calls.append(call)
             else:
                 self._open[name].reply = message["fields"]
@@ -163,6 +166,13 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
         try:
             run.play()
         except ProgramError as error:
+            if error.kind == "hang":
+                sentence = (
+                    "a goroutine of the solution never waits, so virtual time cannot pass: look "
+                    "for a loop without time.Sleep, or for a select with an empty default"
+                )
+                rest = "".join(str(error).partition("\n")[1:])
+                raise ProgramError("hang", sentence + rest) from None
             if error.kind != "crash" or not run.calls:
                 raise
             notes.append("The solution crashed in a first, calm run, so less of it is understood.")
@@ -231,7 +241,10 @@ def _work_out_right_values(
             for one in call.args.get(entries or "", ())
             for value in [one.get(entry["value"]["path"])]
         ]
-        log += [one for one in carried if one not in log and one[0] > 0]
+        new = [one for one in carried if one not in log and one[0] > 0]
+        if new and call.agreed:
+            call.right["leader_commit"] = len(log)
+        log += new
         if call.agreed is False:
             continue
         if not call.leads:
@@ -246,12 +259,18 @@ def _work_out_right_values(
 def _groups(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]]:
     """Returns the kind and the calls for each method and each value of the flags that matter."""
     groups: dict[tuple[str, Any], list[_Call]] = {}
+    seen = {
+        (call.message["method"], path, value)
+        for call in calls
+        for path, value in call.args.items()
+        if isinstance(value, bool) and (not call.leads or "beat" in _name(path))
+    }
     for call in calls:
         method = call.message["method"]
         flags = tuple(
             (path, value)
             for path, value in sorted(call.args.items())
-            if isinstance(value, bool) and re.search(r"pre|beat", _name(path))
+            if {(method, path, True), (method, path, False)} <= seen
         )
         groups.setdefault((method, flags), []).append(call)
     # A leader may still send the last vote requests, and a deposed one its last entries.
@@ -269,13 +288,18 @@ def _reading(
     kind: str, calls: list[_Call], entries: str | None, entry: Fields, election_only: bool
 ) -> Fields:
     """Returns where one kind of request and its reply keep the fields of Figure 2."""
-    names, flag = _FIELDS.get("RequestVote" if kind == "PreVote" else kind, ((), ""))
+    names, flag = _FIELDS.get(kind, ((), ""))
     carriers = [call for call in calls if entries and call.args.get(entries)]
     args: Fields = {}
-    for name in ("term", *(() if election_only else names)):
+    # A field that is ambiguous at first may be clear once the others are found.
+    for name in ("term", *(() if election_only else names)) * 2:
+        if name in args:
+            continue
         # A heartbeat may name any position, so requests with entries are better evidence.
         evidence = carriers if carriers and name.startswith("prev") else calls
         samples = [(call.args, call.right.get(name)) for call in evidence]
+        if kind == "PreVote" and not _number(name, samples, []):
+            samples = [(call.args, call.term + 1) for call in calls]
         trusted = kind != "AppendEntries" or bool(carriers) or not name.startswith("prev")
         if source := _number(name, samples, [one["path"] for one in args.values()], trusted):
             args[name] = source
@@ -287,6 +311,8 @@ def _reading(
             kind, flag, args = "Heartbeat", "", {"term": args["term"]} if "term" in args else {}
     elif kind == "AppendEntries" and entries:
         args["entries"] = {"path": entries}
+    if kind == "PreVote":
+        flag = "vote_granted"
     if flag and (source := _flag(flag, replies)):
         reply[flag] = source
     return {"kind": kind, "args": args, "reply": reply, "entry": entry}
@@ -319,10 +345,10 @@ def _number(
     fitting = [path for path in adds if set(adds[path]) in allowed]
     exact = [path for path in adds if _name(path) == _name(name)]
     named = exact or [path for path in adds if re.search(_NAMES[name], _name(path))]
-    varied = len({right for _, right in known}) > 1
-    for choice in ([path for path in named if path in fitting], fitting if varied else []):
-        if len(choice) == 1:
-            return {"path": choice[0], "add": adds[choice[0]][0]}
+    if named or len({right for _, right in known}) < 2:
+        fitting = [path for path in fitting if path in named]
+    if len(fitting) == 1:
+        return {"path": fitting[0], "add": adds[fitting[0]][0]}
     if trusted and len(exact) == 1:
         seen = adds[exact[0]]
         usual = max(seen, key=seen.count, default=0)

@@ -59,8 +59,8 @@ type answer struct {
 
 type disk struct {
 	State    []byte      `json:"state"`
-	Snapshot []byte      `json:"snapshot,omitempty"`
-	Values   map[int]int `json:"values,omitempty"` // by log index, if the solution renumbers
+	Snapshot []byte      `json:"snapshot"`
+	Values   map[int]int `json:"values,omitempty"` // by index, with 0 for a no-op, if it renumbers
 }
 
 type node struct {
@@ -68,6 +68,7 @@ type node struct {
 	persister interface{ ReadRaftState() []byte }
 	disk      disk
 	next      answer
+	answers   int
 	waiting   map[string]chan []byte
 	calls     int
 	asking    bool // whether GetState is running
@@ -75,8 +76,6 @@ type node struct {
 	leads     bool
 	// The last term in which it asked for votes, and the last of which it knows a leader.
 	campaign, decided int
-	// The last applied entry, by the solution's count and by its place in the log.
-	lastCommand, lastIndex int
 }
 
 func must(err error) {
@@ -136,9 +135,9 @@ func (n *node) call(to int, method string, args, reply any) bool {
 	n.send(to, message, pack(id, method, args))
 	if term, _ := message["term"].(int); message["kind"] == "RequestVote" {
 		n.campaign = max(n.campaign, term)
-	} else if fromLeader(message) {
+	} else if fromLeader(message) && term >= n.term {
 		n.noteValues(message)
-		if term >= n.term && n.asking {
+		if n.asking {
 			n.term, n.leads = term, true
 		}
 	}
@@ -197,9 +196,11 @@ func (n *node) send(to int, message object, rpc string) {
 
 func (n *node) propose(value int) {
 	start := reflect.ValueOf(n.raft).MethodByName("Start")
+	asked := n.answers
 	results := start.Call([]reflect.Value{reflect.ValueOf(value)})
-	if index, leads := results[0].Int(), results[2].Bool(); leads && !settings.Renumbered {
-		n.next.LastLogIndex = max(int(index), 0)
+	// If Start had to wait, the log may have grown further.
+	if results[2].Bool() && n.answers == asked && !settings.Renumbered {
+		n.next.LastLogIndex = max(int(results[0].Int()), 0)
 	}
 }
 
@@ -211,25 +212,21 @@ func (n *node) noteValues(request object) {
 			if n.disk.Values == nil {
 				n.disk.Values = map[int]int{}
 			}
-			if value, _ := entry["value"].(int); value != n.disk.Values[before+1+i] {
+			value, _ := entry["value"].(int)
+			if noted, known := n.disk.Values[before+1+i]; !known || noted != value {
 				n.disk.Values[before+1+i], n.next.Store = value, &n.disk
 			}
 		}
 	}
 }
 
-// apply reports an applied entry. If the solution renumbers, the no-ops before it are added.
-func (n *node) apply(command int, value any) {
-	index := n.lastIndex + command - n.lastCommand
-	if settings.Renumbered && command == n.lastCommand+1 {
-		for at := index; at <= index+len(n.disk.Values)+n.term; at++ {
-			if noted := n.disk.Values[at]; noted != 0 {
-				index = at
-				break
-			}
+// apply reports an applied entry. If the solution renumbers, the no-ops before it are counted.
+func (n *node) apply(index int, value any) {
+	for at := 1; at <= index; at++ {
+		if noted, known := n.disk.Values[at]; known && noted == 0 {
+			index++
 		}
 	}
-	n.lastCommand, n.lastIndex = command, index
 	n.next.Apply = append(n.next.Apply, applied{index, value})
 }
 
@@ -247,6 +244,7 @@ func (n *node) finish() answer {
 	}
 	a := n.next
 	n.next = answer{}
+	n.answers++
 	for _, s := range a.Send {
 		if term, _ := s.Message["term"].(int); n.asking && term > n.term &&
 			!strings.HasPrefix(s.Message["kind"].(string), "PreVote") {

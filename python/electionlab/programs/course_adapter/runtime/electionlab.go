@@ -22,3 +22,22 @@ func labNext(count *uint64) uint64 {
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	return z ^ z>>31
 }
+
+// How many mutexes the running goroutine has locked since it last waited.
+var labLocks int
+
+// The goroutines that were caught polling.
+var labPollers [64]uint64
+
+// labLocking puts a goroutine to sleep that polls without a pause, because time would never pass.
+//
+//go:linkname labLocking sync.labLocking
+func labLocking() {
+	gp := getg()
+	poller := &labPollers[gp.goid%uint64(len(labPollers))]
+	labLocks++
+	if gp.bubble != nil && (labLocks > 100_000 || labLocks > 100 && *poller == gp.goid) {
+		*poller = gp.goid
+		timeSleep(5e6)
+	}
+}
