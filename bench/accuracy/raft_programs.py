@@ -1,0 +1,131 @@
+"""Measures what `electionlab test-raft` finds, and prints the results as tables.
+
+python bench/accuracy/raft_programs.py bugs [NAME ...]        # students' bugs in a Raft in Python
+python bench/accuracy/raft_programs.py etcd [NAME ...]        # bugs in etcd's library; needs Go
+python bench/accuracy/raft_programs.py clean 1000 [NAME ...]  # runs of each correct program
+python bench/accuracy/raft_programs.py solutions FOLDER ...   # solutions of the course
+
+The variable SEED sets the first seed. CPU time includes the programs and the shrinking.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+import os
+import runpy
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import conformance
+
+import electionlab as el
+from electionlab.programs import course
+from electionlab.programs.process import ProgramError
+from electionlab.programs.result import RaftTest
+from electionlab.programs.run import SCHEDULES
+
+RAFT = Path(__file__).parents[2] / "tests/python/programs/raft.py"
+BUGS, VARIANTS = map(runpy.run_path(str(RAFT)).get, ["BUGS", "VARIANTS"])
+#: The line protocol has no changes of members, which two of the bugs need.
+ETCD_BUGS = [
+    bug
+    for bug in conformance.BUGS
+    if bug not in ("joint commit by the new voters", "overlapping changes")
+]
+SEED = int(os.environ.get("SEED", "0"))
+
+
+def python_raft(name: str = "") -> list[str]:
+    """Returns the command of the tests' Raft, with a bug or as a variant."""
+    return [sys.executable, str(RAFT), name]
+
+
+@functools.cache
+def _etcd_node() -> Path:
+    with tempfile.TemporaryDirectory() as folder:
+        return conformance.with_bugs(Path(__file__).with_name("etcd_raft_node"), Path(folder))
+
+
+def etcd_raft(name: str = "") -> list[str]:
+    """Returns the command of etcd's library, with a bug or as the variant "pre-vote"."""
+    if name not in ("", "pre-vote", *ETCD_BUGS):
+        raise ValueError(f"name={name!r}: must be 'pre-vote' or one of {ETCD_BUGS}")
+    if name in ETCD_BUGS:
+        return ["env", f"BUG={name}", str(_etcd_node())]
+    return [str(_etcd_node()), name]
+
+
+def timed(program: Any, **options: Any) -> tuple[RaftTest, float, float]:
+    """Returns the result of a test, its CPU seconds, and the share of them that the lab used."""
+    before = os.times()
+    result = el.test_raft(program, seed=SEED, progress=False, **options)
+    spent = [end - start for start, end in zip(before[:4], os.times()[:4], strict=True)]
+    return result, sum(spent), sum(spent[:2]) / (sum(spent) or 1)
+
+
+def _row(*cells: Any) -> None:
+    print("|", " | ".join(map(str, cells)), "|", flush=True)
+
+
+def _head(*titles: str) -> None:
+    _row(*titles)
+    _row(*["---"] * len(titles))
+
+
+def findings(programs: dict[str, Any]) -> int:
+    """Tests each program with the default settings, and returns how many failed."""
+    _head("program", "verdict", "rule", "schedule", "runs", "steps", "CPU seconds")
+    failed = 0
+    for name, program in programs.items():
+        result, seconds, _ = timed(program)
+        rule = f"`{result.rule}`" if result.rule else result.sentence
+        runs, steps = sum(result.runs.values()), len(result.steps) or ""
+        _row(name, result.verdict, rule, result.schedule or "", runs, steps, f"{seconds:.1f}")
+        failed += result.verdict == "failed"
+    print(f"{failed} of {len(programs)} failed, with seed {SEED}")
+    return failed
+
+
+def clean(runs: int, names: list[str]) -> bool:
+    """Gives each correct program at least this many runs, and returns whether all passed."""
+    programs = {name or "plain": (python_raft, name) for name in ("", *VARIANTS)}
+    programs |= {"etcd": (etcd_raft, ""), "etcd-pre-vote": (etcd_raft, "pre-vote")}
+    _head("program", "verdict", "runs", "missed", "warnings", "CPU seconds", "the lab's share")
+    passed = True
+    for name in names or programs:
+        command, variant = programs[name]
+        played = sum(name != "election-only" or not each.needs_log for each in SCHEDULES.values())
+        result, seconds, share = timed(
+            command(variant), runs=math.ceil(runs / played), time_limit_s=600 + runs
+        )
+        missed = sum(sum(reasons.values()) for reasons in result.missed.values())
+        _row(
+            name, result.verdict, sum(result.runs.values()), missed, len(result.warnings),
+            f"{seconds:.1f}", f"{share:.0%}",
+        )  # fmt: skip
+        if result.verdict != "passed":
+            print(result, file=sys.stderr)
+            passed = False
+    print(f"first seed: {SEED}")
+    return passed
+
+
+def main(what: str, *names: str) -> bool:
+    if what == "clean":
+        return clean(int(names[0]), list(names[1:]))
+    if what == "solutions":
+        for folder in names:  # so that the compiler's time is not counted
+            with contextlib.suppress(ProgramError):
+                course.build(Path(folder))
+        findings({folder: folder for folder in names})
+        return True
+    command, bugs = {"bugs": (python_raft, BUGS), "etcd": (etcd_raft, ETCD_BUGS)}[what]
+    return findings({bug: command(bug) for bug in names or bugs}) == len(names or bugs)
+
+
+if __name__ == "__main__":
+    sys.exit(not main(*sys.argv[1:]) if sys.argv[1:] else __doc__)
