@@ -49,8 +49,7 @@ class Program(UserProtocol):
     There are two commands. ``Propose(value=7)`` is a client's request. ``Wait(ms=10_000)`` lets
     time pass at one node alone, until the node sends something or the time is up.
 
-    A program always starts cold, so it ignores ``initial_leader``. In a sweep, use an experiment
-    such as ``leader_crash(leader=None, warm_up_ms=2000)``.
+    A program always starts cold, so it ignores ``initial_leader``.
 
     The program runs with your rights. Its processes end with `close`, at the end of a ``with``
     block, or when this object is no longer used.
@@ -132,6 +131,9 @@ class Program(UserProtocol):
 
     def __exit__(self, *error: object) -> None:
         self.close()
+
+    def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
+        raise ValueError(f"options={options!r}: must be left out, because the nodes are all alike")
 
     def _settings(self) -> dict[str, Any]:
         return {"command": self.command, "nodes": self.nodes, "env": self.env}

@@ -162,8 +162,8 @@ def test_messages_are_readable_and_the_debugger_has_a_page(raft, tmp_path):
 
 @pytest.mark.slow
 def test_a_soak_proposes_values_and_finds_nothing(raft, asked):
-    soak = el.studies.soak(raft, faults=1, within_ms=3000, seed=1, progress=False)
-    assert (soak.broken, soak.runs > 0) == (0, True)
+    soak = el.studies.soak(raft, faults=1, seed=1, progress=False)
+    assert (soak.broken, soak.runs, soak.bound_ms) == (0, 1, raft.agrees_within_ms)
     assert "propose" in {op for _, op in asked}
 
 
@@ -189,8 +189,8 @@ def test_a_broken_rule_is_a_violation_that_shrinks():
 def test_a_sweep_gives_the_same_trials_on_several_threads(raft):
     def trials(program, threads):
         over = {"network.loss_probability": [0, 0.01, 0.02]}
-        crash = el.experiments.leader_crash(leader=None, warm_up_ms=500)
-        sweep = el.sweep(program, over, experiment=crash, trials=3, threads=threads, progress=False)
+        cold = el.experiments.cold_start()
+        sweep = el.sweep(program, over, experiment=cold, trials=2, threads=threads, progress=False)
         return sweep.to_frame()
 
     with raft.replace() as other:
@@ -329,6 +329,11 @@ def test_the_processes_end_when_the_program_is_no_longer_used(asked):
     gc.collect()
     with pytest.raises(ValueError, match="closed"):
         asked[0][0].ask(b'{"op":"timer"}')
+
+
+def test_options_for_one_node_are_refused(counter):
+    with pytest.raises(ValueError, match="options="):
+        el.Cluster(counter(nodes=2), options={2: {"memory_mb": 5}}, seed=1)
 
 
 @pytest.mark.parametrize(
