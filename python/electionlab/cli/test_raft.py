@@ -92,7 +92,7 @@ def test_raft(
             timeout_s=duration_ms("--timeout", timeout) / 1000,
             memory_mb=byte_count("--memory", memory) // 10**6, progress=False if quiet else None,
         )  # fmt: skip
-    except ValueError as error:
+    except (ValueError, OSError) as error:
         if as_json:
             print_json(RaftTest(verdict="unknown", sentence=str(error)).summary() | {"html": None})
         raise

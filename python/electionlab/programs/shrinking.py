@@ -76,7 +76,8 @@ class _Trials(shrinking.Trials):
         return False
 
     def violating(self, steps: Sequence[Move]) -> list[Move] | None:
-        if not self._go_on(len(steps)):
+        # Each delivery searches the messages in flight, which pile up in a long run.
+        if not self._go_on(len(steps) + len(steps) ** 2 // 500):
             raise _OutOfWorkError
         try:
             taken = super().violating(steps)

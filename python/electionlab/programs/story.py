@@ -33,8 +33,10 @@ class Story:
         for line, step in enumerate(steps, 1):
             is_routine = is_idle(step) if step.node in started else not step.answer.get("send")
             if not is_routine or (broken and line == len(steps)):
-                cause = _cause(step) if step.node in started else "starts"
-                self.sentences.append(f"node {step.node} {_listed([cause, *_effects(step)])}")
+                causes = _causes(step) if step.node in started else ["starts"]
+                stores = ["writes to its disk"] if "store" in step.answer and step.before else []
+                parts = causes + (list(_effects(step)) or stores)
+                self.sentences.append(f"node {step.node} {_listed(parts)}")
                 self.lines.append(line)
             started.add(step.node)
 
@@ -93,23 +95,23 @@ def _message(message: dict[str, Any]) -> str:
     return "heartbeat" if kind == "Heartbeat" else shown(kind, 40)
 
 
-def _cause(step: Step) -> str:
+def _causes(step: Step) -> list[str]:
     request = step.request
     if request["op"] == "start":
-        return f"crashes, restarts in term {step.answer['term']}"
+        return ["crashes", f"restarts in term {step.answer['term']}"]
     if request["op"] == "propose":
-        return f"is asked to append {request['value']}"
+        return [f"gets the proposal {request['value']}"]
     if request["op"] == "timer":
         leads = step.before is not None and step.before.answer["role"] == "leader"
-        return "wakes up" if leads or not step.answer.get("send") else "times out"
+        return ["wakes up" if leads or not step.answer.get("send") else "times out"]
     message = request["message"]
     what = _message(message)
     term = f" of term {shown(message['term'], 20)}" if "term" in message else ""
     if what.startswith("entr"):
-        return f"gets node {request['from']}'s append{term} with {what}"
+        return [f"gets node {request['from']}'s append{term} with {what}"]
     if what == "heartbeat" and (previous := message.get("prev_log_index")):
         term += f" after entry {previous}"
-    return f"gets node {request['from']}'s {what}{term}"
+    return [f"gets node {request['from']}'s {what}{term}"]
 
 
 def _effects(step: Step) -> Iterator[str]:
@@ -134,8 +136,9 @@ def _effects(step: Step) -> Iterator[str]:
     elif new.get("commit_index") != old.get("commit_index") and "commit_index" in new:
         yield f"sets its commit index to {new['commit_index']}"
     for what, receivers in sent.items():
-        if what in _REPLIES and receivers == [str(request.get("from"))]:
-            yield _REPLIES[what]
+        is_reply = what in _REPLIES or what.endswith("Reply")
+        if is_reply and receivers == [str(request.get("from"))]:
+            yield _REPLIES.get(what, "replies")
         else:
             nodes = "nodes" if len(receivers) > 1 else "node"
             article = "" if what.startswith("entr") or what[:1].isupper() else "a "
@@ -144,5 +147,5 @@ def _effects(step: Step) -> Iterator[str]:
 
 _REPLIES = {
     "vote": "grants it", "refusal": "refuses", "acknowledgement": "accepts",
-    "rejection": "rejects", "HeartbeatReply": "answers",
+    "rejection": "rejects",
 }  # fmt: skip

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
 import json
 import re
 import shlex
@@ -61,6 +63,9 @@ def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> Non
     assert (code, again["steps"], sum(again["runs"].values())) == (1, found["steps"], 1)
     assert found["html"] == again["html"] == "test-raft-2.html"
     assert Path("test-raft.html").read_text() == "mine"
+    packed = re.search(r'data-title="[^"]*">([^<]*)', Path(found["html"]).read_text("utf-8"))[1]
+    head = json.loads(gzip.decompress(base64.b64decode(packed)).partition(b"\n")[0])
+    assert head["opens_at"] == head["events"] == head["bookmarks"][-1]["event"]
 
 
 def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
