@@ -117,6 +117,8 @@ class Judge(Replay):
         self._line = 0
         #: Whether the logs can be followed.
         self._logs = True
+        #: Whether a message of an unknown kind was sent. It may do the work of the known ones.
+        self._foreign = False
         #: The log of each term's leader, as far as it is known.
         self._led: dict[int, Log] = {}
         #: The requests for real votes. Some programs also use RequestVote for their pre-votes.
@@ -181,7 +183,8 @@ class Judge(Replay):
                 answer["store"], self._line, n.promise, s.log, n.stable, n.hidden, s.commit
             )
             n.stores.append(write)
-        if term < s.term or (term > s.term and leads and s.role == "leader" and self._ballots):
+        has_peers = len(self._nodes) > 1
+        if term < s.term or (term > s.term and leads and s.role == "leader" and has_peers):
             self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
         sends = [(str(sent["to"]), sent["message"]) for sent in answer.get("send", ())]
         if request["op"] == "message":
@@ -255,9 +258,9 @@ class Judge(Replay):
     def _lead(self, n: _Node) -> None:
         s = n.server
         if s.led != s.term:
-            if not self._ballots and len(self._nodes) > 1:
-                self._give_up(_VOTE_RULES, "a node leads before any RequestVote is sent")
-                self._lose_logs("a node leads before any RequestVote is sent")
+            if self._foreign and not self._ballots:
+                self._give_up(_VOTE_RULES, "the program elects without RequestVote")
+                self._lose_logs("the program elects without RequestVote")
             s.role, s.log = "candidate", s.log.prefix(n.sure)
             self.judge(self._event(n, role="leader"))
             self._run(n)
@@ -398,6 +401,8 @@ class Judge(Replay):
                 raise BrokenRuleError("message_matches_state", description)
             if self._logs:
                 self._offers(n, body)
+        elif not kind.startswith(("RequestVote", "PreVote", *_FROM_LEADER)):
+            self._foreign = True
 
     # --- logs ---
 
@@ -497,9 +502,11 @@ class Judge(Replay):
         s = n.server
         if not self._logs or commit <= s.commit:
             return
-        if not self._values and commit > log.last and s.role == "leader":
-            self._lose_logs("a leader commits before any AppendEntries has carried an entry")
+        if self._foreign and not self._values:
+            self._lose_logs("the program commits entries that no AppendEntries has carried")
             return
+        if s.role == "leader" and log is s.log:
+            log = self._reveal(n, s.term, commit)
         rules.check_commit(commit, 0, log.last)
         e = self._event(n)
         known = self._commits and commit <= self._commits[-1][1].last

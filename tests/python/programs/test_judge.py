@@ -223,6 +223,24 @@ def test_without_log_fields_only_the_applied_values_are_compared() -> None:
     assert caught.value.rule == "state_machine_safety"
 
 
+@pytest.mark.parametrize("unknown_kinds", [False, True])
+def test_only_unknown_messages_excuse_a_leader_without_votes_or_copies(unknown_kinds: bool) -> None:
+    elects, commits = Run(), Run()
+    commits.elects(1, 2, ask(1))
+    for run, answer, rule in (
+        (elects, {"role": "leader", "term": 1}, "leader_has_quorum"),
+        (commits, {"apply": [{"index": 1, "value": 7}]}, "commit_has_quorum"),
+    ):
+        if unknown_kinds:
+            run.says(1, {"kind": "Gossip"})
+            run.says(1, **answer)
+            assert rule in unchecked(run.history)
+        else:
+            with pytest.raises(BrokenRuleError) as caught:
+                run.says(1, **answer)
+            assert caught.value.rule == rule
+
+
 def test_a_late_reply_is_reported_as_a_gap(run: Run) -> None:
     run.says(2, ask(2, 2, 1), term=2)
     run.gets(3, 2, ask(2, 2, 1), term=2)
