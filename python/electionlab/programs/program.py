@@ -318,7 +318,7 @@ def _outline(stored: Any) -> str:
 
 def _leader(step: Step, memory: dict[str, Any]) -> Any:
     """Returns whom a node follows. If the program does not say, its messages tell."""
-    answer, message = step.answer, step.request.get("message")
+    answer, message = step.answer, step.request.get("message", {})
     if answer["role"] != "follower":
         return step.node if answer["role"] == "leader" else None
     if "leader" in answer:
