@@ -79,7 +79,7 @@ class _Run:
         self.calls: list[_Call] = []
         #: The index that Start returned and the leader's term, for each proposed value.
         self.proposed: dict[int, tuple[int | None, int]] = {}
-        self.stores = False
+        self.stores = self.blocks = False
 
     def play(self) -> None:
         for node in _NODES:
@@ -108,7 +108,7 @@ class _Run:
         old = {(c.message["method"], c.leads): c for c in self.calls if c.term < term and c.agreed}
         for call in old.values():
             again = dataclasses.replace(call, reply=None, agreed=False, settled=False, right={})
-            self._open[call.message["rpc"].split()[0]] = again
+            self._open[call.message["wire"].split()[0]] = again
             self.calls.append(again)
             to = next(node for node in _NODES if node != call.sender)
             self._ask(to, op="message", message=call.message, **{"from": call.sender})
@@ -136,9 +136,10 @@ class _Run:
         line = json.dumps({**request, "now_ms": self._now_ms}).encode()
         answer = self._answers[node] = self._processes[node].ask(line)
         self.stores |= "store" in answer
+        self.blocks |= "blocks" in answer
         for sent in answer.get("send", ()):
             message = sent["message"]
-            name = message["rpc"].split()[0]
+            name = message["wire"].split()[0]
             self._flying.append((node, sent["to"], message))
             if message["kind"] == "Request":
                 leads = answer["role"] == "leader"
@@ -181,13 +182,18 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
     no_log = not entries and not any(index for index, _ in run.proposed.values())
     election_only = no_log and (bool(run.proposed) or not run.calls)
     if not run.calls:
-        notes.append("The solution sent no RPC in 10 s. Is it still the course's skeleton?")
+        notes.append("The solution sent no RPC in 10 s, so it may still be the course's skeleton.")
     elif election_only:
         notes.append("Start adds nothing to a log yet, so only elections are tested.")
     if run.calls and not run.stores:
         notes.append(
             "The solution does not persist anything yet, so a restart makes it forget its vote and "
             "its log. Expect failures in runs with restarts until persist() is written."
+        )
+    if run.blocks:
+        notes.append(
+            "The solution holds its mutex while it sleeps or waits for a reply. Meanwhile it "
+            "answers nobody, and a lost reply keeps it waiting for 2 s."
         )
     places = {value: index for index, (_, value) in enumerate(log, 1)}
     renumbered = None in places and any(

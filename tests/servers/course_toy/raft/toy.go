@@ -80,7 +80,8 @@ func (rf *Raft) Start(command interface{}) (int, int, bool) {
 		for key := range keys {
 			walk = append(walk, key)
 		}
-		rf.report(rand.Int(), rand2.Int(), crand.Text(), early.Int(), time.Now().Unix(), order, walk)
+		rf.report(rand.Int(), rand2.Int(), crand.Text(), early.Int(), time.Now().Unix())
+		rf.report(order, walk)
 	case 2:
 		var pointers []*int
 		for i := 0; i < 2; i++ {

@@ -55,6 +55,7 @@ type answer struct {
 	Apply        []applied `json:"apply,omitzero"`
 	TickMs       int       `json:"tick_ms,omitzero"`
 	ElectionOnly bool      `json:"election_only,omitzero"`
+	Blocks       bool      `json:"blocks,omitzero"` // only for the probe
 }
 
 type disk struct {
@@ -84,7 +85,7 @@ func must(err error) {
 	}
 }
 
-// pack returns the field "rpc" of a message: the call's name, the method, and the struct as gob.
+// pack returns the field "wire" of a message: the call's name, the method, and the struct as gob.
 func pack(id, method string, v any) string {
 	var data bytes.Buffer
 	must(gob.NewEncoder(&data).Encode(v))
@@ -157,8 +158,8 @@ func fromLeader(message object) bool {
 }
 
 // receive passes a reply to its caller, or a request to its handler.
-func (n *node) receive(from int, rpc string) {
-	parts := strings.Split(rpc, " ")
+func (n *node) receive(from int, wire string) {
+	parts := strings.Split(wire, " ")
 	id, method := parts[0], parts[1]
 	data, err := base64.StdEncoding.DecodeString(parts[2])
 	must(err)
@@ -186,9 +187,9 @@ func (n *node) receive(from int, rpc string) {
 	n.send(from, message, pack(id, "", reply.Interface()))
 }
 
-func (n *node) send(to int, message object, rpc string) {
-	if message["rpc"] = rpc; to == labrpc.Start.Node {
-		go n.receive(to, rpc)
+func (n *node) send(to int, message object, wire string) {
+	if message["wire"] = wire; to == labrpc.Start.Node {
+		go n.receive(to, wire)
 	} else {
 		n.next.Send = append(n.next.Send, sent{to, message})
 	}
@@ -251,7 +252,7 @@ func (n *node) finish() answer {
 			n.term, n.leads = term, fromLeader(s.Message)
 		}
 	}
-	a.Role, a.Term = "follower", n.term
+	a.Role, a.Term, a.Blocks = "follower", n.term, n.asking && settings.Probe
 	if n.leads {
 		a.Role, n.decided = "leader", n.term
 	} else if n.campaign == n.term && n.decided < n.term {
@@ -283,7 +284,7 @@ func serve(*testing.T) {
 			Op          string
 			NowMs       float64 `json:"now_ms"`
 			From, Value int
-			Message     struct{ RPC string }
+			Message     struct{ Wire string }
 		}
 		if labrpc.In.Decode(&request) != nil {
 			os.Exit(0)
@@ -293,7 +294,7 @@ func serve(*testing.T) {
 			passed := time.Duration((request.NowMs - start.NowMs) * 1e6).Round(time.Microsecond)
 			time.Sleep(time.Until(began.Add(passed)))
 		case "message":
-			go n.receive(request.From, request.Message.RPC)
+			go n.receive(request.From, request.Message.Wire)
 		case "propose":
 			go n.propose(request.Value)
 		}

@@ -157,7 +157,8 @@ func (rf *Raft) call(m *pb.Message) {
 	for _, entry := range m.Entries {
 		args.Items = append(args.Items, Item{int(entry.GetTerm()), value(entry)})
 	}
-	method, known := map[pb.MessageType]string{pb.MsgApp: "Copy", pb.MsgHeartbeat: "Ping"}[m.GetType()]
+	methods := map[pb.MessageType]string{pb.MsgApp: "Copy", pb.MsgHeartbeat: "Ping"}
+	method, known := methods[m.GetType()]
 	if !known {
 		method = "Ask"
 	}
