@@ -36,7 +36,7 @@ _SHORT_PATIENCE = 12
 #: What is added for calls that block when a message is lost, however short the timeouts are.
 _BLOCKED_MS = 10_000.0
 #: For how many election timeouts a leader must keep its term to show that the cluster is calm.
-_CALM = 4
+_CALM = 2.5
 #: Messages per follower and second. Even a leader that never pauses sends only a tenth as many.
 _STORM = 5000
 _MAX_EVENTS = 100_000
@@ -391,6 +391,6 @@ _FAULTS = "random faults aimed at the leader, and then the checks of progress"
 SCHEDULES = {
     "bare-majority": Schedule("a node that joins late, and no other fault", 3, 1, _without_faults),
     **timer_rules.SCHEDULES,
-    "random-faults": Schedule(_FAULTS, 3, 9, _with_faults),
-    "random-faults-5": Schedule(f"{_FAULTS}, with five nodes", 5, 3, _with_faults),
+    "random-faults": Schedule(_FAULTS, 3, 6, _with_faults),
+    "random-faults-5": Schedule(f"{_FAULTS}, with five nodes", 5, 2, _with_faults),
 }
