@@ -347,7 +347,7 @@ class _Run:
 
 
 def _outcome(
-    program: Program, seed: int, record: bool, faults: Sequence[_Fault], patience: int = _PATIENCE
+    program: Program, seed: int, record: bool, faults: Sequence[_Fault], patience: int
 ) -> Outcome:
     run = _Run(program, seed, record, patience)
     try:
@@ -357,7 +357,7 @@ def _outcome(
 
 
 def _play(program: Program, seed: int, record: bool, faults: Sequence[_Fault]) -> Outcome:
-    outcome = _outcome(program, seed, record, faults)
+    outcome = _outcome(program, seed, record, faults, _PATIENCE)
     if (stall := outcome.stall) is None:
         return outcome
 
@@ -373,8 +373,8 @@ def _play(program: Program, seed: int, record: bool, faults: Sequence[_Fault]) -
             return False
 
         fewest = [] if fails([]) else smallest(faults, fails)
-        shorter = _outcome(program, seed, True, fewest)
-        return shorter if is_same(shorter) else _outcome(program, seed, True, faults)
+        shorter = _outcome(program, seed, True, fewest, _PATIENCE)
+        return shorter if is_same(shorter) else _outcome(program, seed, True, faults, _PATIENCE)
 
     return outcome._replace(shrink=shrink)
 

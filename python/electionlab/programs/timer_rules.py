@@ -45,9 +45,11 @@ RULES = {
 }
 
 #: How many trials must all fail.
-_TRIALS = 6
+_TRIALS = 8
 #: How many vote requests, each of a new term, a voter must refuse.
 _REFUSALS = 12
+#: How often a schedule tries to reach its situation.
+_ATTEMPTS = 24
 
 
 class Timeouts(NamedTuple):
@@ -124,7 +126,11 @@ def _ask(script: Script, candidate: int, voter: int) -> bool:
     """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
     script.campaign([candidate], [voter])
     script.deliver(script.matching(candidate, voter, ["RequestVote"])[-1])
-    return any(reply.fields.get("vote_granted") for reply in script.take(voter, kinds=VOTING))
+    return _is_granted(script.take(voter, kinds=VOTING))
+
+
+def _is_granted(replies: list[Sent]) -> bool:
+    return any(reply.fields.get("vote_granted") for reply in replies)
 
 
 # --- messages that must reset the timer ---
@@ -187,6 +193,50 @@ def _grants(script: Script) -> Outcome | None:
     return _must_wait(script, "grant_resets_timer", give, setting, "grants a vote")
 
 
+def _late_grant(script: Script) -> Outcome | None:
+    """Separates the grant from the change of term, at which many programs reset the timer too."""
+    (shortest_ms, pause_ms), seen_ms = _timeouts(script), 0.0
+    for attempt in range(_ATTEMPTS):
+        script.campaign([3], [2])
+        stale = script.take(3, 1, ["RequestVote"])[-1]
+        script.campaign([1], [2, 3])
+        for reply in script.deliver(stale):
+            script.deliver(reply)
+        if script.term(3) != script.term(1):
+            raise MissedError("a node did not learn a new term from a reply to its vote request")
+        if (silence_ms := _silence_ms(script, 3, pause_ms)) is None:
+            break
+        # The pause shrinks slowly, so that the grant comes just before a timeout.
+        seen_ms = max(seen_ms, silence_ms)
+        pause_ms += ((0.9 - attempt / 50) * seen_ms - pause_ms) / 4
+    else:
+        raise MissedError("a node kept timing out before it could be asked for its vote")
+    term = script.term(3)
+    setting = f"Node 3 is a candidate, and learns of the later term {term} from a reply."
+    if not _is_granted(script.deliver(script.matching(1, 3, ["RequestVote"])[-1])):
+        return _stall(
+            script,
+            "vote_free_in_new_term",
+            f"node 3 does not vote for node 1 in term {term}, although it has not voted in it",
+            setting,
+            f"Node 1 asks for its vote in term {term}, and both logs are empty.",
+            f"It gets no vote. The same happened in all {_TRIALS} trials.",
+        )
+    silence_ms = _silence_ms(script, 3, 0.6 * shortest_ms)
+    if silence_ms is None or not script.matching(3, kinds=["RequestVote", "PreVote"]):
+        return None
+    return _stall(
+        script,
+        "grant_resets_timer",
+        f"node 3 starts an election only {silence_ms:.0f} ms after it has granted a vote",
+        setting,
+        f"It grants its vote to node 1 {pause_ms:,.0f} ms later.",
+        f"After another {silence_ms:.0f} ms, it asks for votes. After a heartbeat, it waited at "
+        f"least {shortest_ms:,.0f} ms.",
+        f"It timed out this early in all {_TRIALS} trials.",
+    )
+
+
 # --- messages that must not reset the timer ---
 
 
@@ -223,7 +273,7 @@ def _refusals(script: Script) -> Outcome | None:
     # Both requests have one term, because many correct programs reset the timer at a new term.
     script.campaign([1, 2], [3])
     first, second = (script.take(node, 3, ["RequestVote"])[-1] for node in (1, 2))
-    if not any(reply.fields.get("vote_granted") for reply in script.deliver(first)):
+    if not _is_granted(script.deliver(first)):
         raise MissedError("a candidate did not get the votes that it deserved")
     setting = f"Nodes 1 and 2 are candidates in term {script.term(1)}. Node 3 votes for node 1."
     what = "refuses a vote request of node 2"
@@ -271,7 +321,7 @@ def _must_grant(
 ) -> Outcome | None:
     """Checks that a voter grants a vote at last. It may refuse while it still trusts a leader."""
     refusals = 0
-    for _ in range(2 * _REFUSALS):
+    for _ in range(_ATTEMPTS):
         # A refused pre-vote ends the attempt, and does not count.
         with contextlib.suppress(MissedError):
             if _ask(script, candidate, voter):
@@ -348,6 +398,7 @@ SCHEDULES = {
     "split-vote": _schedule("an election that nobody can win", _split_vote, trials=1),
     "new-term": _schedule("a vote request after a vote in an earlier term", _new_term, trials=1),
     "granted-votes": _schedule("a follower that keeps granting votes", _grants),
+    "late-grant": _schedule("a vote request just before a timeout, in a known term", _late_grant),
     "refused-votes": _schedule("a follower that keeps refusing votes", _refusals),
     "stale-heartbeats": _schedule("a follower that hears only a deposed leader", _stale_appends),
     "mismatched-heartbeats": _schedule(

@@ -78,6 +78,9 @@ class OneEntryPerHeartbeat(Raft):
             self.next_index[sender] = max(self.match_index[sender] + 1, self.next_index[sender] - 1)
 
 
+# --- The rest are wrong. ---
+
+
 class Storm(Raft):
     def on_append_entries_reply(self, sender, message):
         super().on_append_entries_reply(sender, message)
@@ -98,10 +101,26 @@ class MismatchKeepsTimer(Raft):
         self.is_mismatch = False
 
 
-class NeverBacksUp(Raft):
-    def on_append_entries_reply(self, sender, message):
-        if message.success:
-            super().on_append_entries_reply(sender, message)
+class OnlyNewTermResets(ResetAtNewTerm):
+    bug = "timer-not-reset-by-grant"
+
+
+class GrantStopsTimer(Raft):
+    def on_request_vote(self, sender, message):
+        super().on_request_vote(sender, message)
+        self.cancel_timer("election")
+
+
+class NeedsLongerLog(Raft):
+    def is_up_to_date(self, message):
+        return not self.log or message.last_log_index > len(self.log)
+
+
+class ForgetsLaggards(Raft):
+    def on_append_entries(self, sender, message):
+        if message.leader_commit > len(self.log):
+            message.entries = []
+        super().on_append_entries(sender, message)
 
 
 class NeedsAllVotes(Raft):
@@ -120,8 +139,6 @@ class NeedsAllCopies(Raft):
 class RareHeartbeat(Raft):
     heartbeat_ms = 400
 
-
-CORRECT = (Fast, Slow, LateHeartbeat, ResetAtNewTerm, Fixed, Flag, Sticky, OneEntryPerHeartbeat)
 
 if __name__ == "__main__":
     globals()[sys.argv[1]].run()

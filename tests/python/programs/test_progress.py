@@ -1,0 +1,80 @@
+"""The schedules for progress find each mistake under its own rule, and accuse no correct Raft."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from electionlab.programs import progress, timer_rules
+from electionlab.programs.program import Program
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
+
+MISTAKES = [
+    ("timer-reset-by-any-vote-request", "refused-votes", "refusal_keeps_timer"),
+    ("timer-reset-by-stale-append", "stale-heartbeats", "stale_append_keeps_timer"),
+    ("timer-not-reset-by-grant", "granted-votes", "grant_resets_timer"),
+    ("timer-not-reset-by-heartbeat", "heartbeats", "heartbeat_resets_timer"),
+    ("vote-kept-in-new-term", "new-term", "vote_free_in_new_term"),
+    ("vote-kept-in-new-term", "late-grant", "vote_free_in_new_term"),
+    ("candidate-never-retries", "split-vote", "candidate_retries"),
+    ("log-longer-and-later", "shorter-log", "vote_for_current_log"),
+    ("MismatchKeepsTimer", "mismatched-heartbeats", "heartbeat_resets_timer"),
+    ("OnlyNewTermResets", "late-grant", "grant_resets_timer"),
+    ("GrantStopsTimer", "refused-votes", "follower_times_out"),
+    ("NeedsLongerLog", "equal-logs", "vote_for_current_log"),
+    ("NeedsAllVotes", "bare-majority", "majority_elects"),
+    ("NeedsAllCopies", "bare-majority", "majority_commits"),
+    ("ForgetsLaggards", "bare-majority", "followers_catch_up"),
+    ("RareHeartbeat", "bare-majority", "calm_without_faults"),
+    ("Storm", "bare-majority", "no_message_storm"),
+]
+
+
+def raft(name, nodes=3):
+    file = "odd_raft.py" if name[:1].isupper() else "raft.py"
+    return Program([sys.executable, Path(__file__).with_name(file), name], nodes)
+
+
+@pytest.fixture
+def impatient(monkeypatch):
+    """Gives up earlier, because a failing check costs time until its patience ends."""
+    for name, value in {"_PATIENCE": 12, "_BLOCKED_MS": 0, "_STORM": 500}.items():
+        monkeypatch.setattr(progress, name, value)
+
+
+def test_every_rule_has_a_mistake():
+    assert {rule for _, _, rule in MISTAKES} == set(progress.RULES)
+
+
+@pytest.mark.parametrize(("name", "schedule", "rule"), MISTAKES)
+def test_a_mistake_breaks_its_rule(name, schedule, rule, impatient):
+    with raft(name) as program:
+        stall = progress.SCHEDULES[schedule].play(program, 1, False).stall
+    assert stall is not None
+    assert stall.rule == rule
+
+
+@pytest.mark.parametrize("name", ["election-only", "pre-vote", "Fixed", "Flag", "Sticky"])
+def test_a_correct_raft_reaches_every_situation_and_passes(name):
+    with raft(name) as program:
+        for title, schedule in progress.SCHEDULES.items():
+            if schedule.nodes == 3 and not (schedule.needs_log and name == "election-only"):
+                outcome = schedule.play(program, 1, False)
+                found = outcome.stall, outcome.missed, outcome.cluster.history.broken
+                assert found == (None, "", None), f"{title}, seed 1"
+
+
+def test_the_timeouts_are_measured():
+    with raft("Slow") as program:
+        shortest_ms, longest_ms = timer_rules.timeouts(program)
+    assert 3000 <= shortest_ms < longest_ms <= 6000
+
+
+def test_a_stall_shrinks_to_the_faults_that_it_needs(impatient):
+    with raft("NeedsAllCopies") as program:
+        found = progress.SCHEDULES["random-faults"].play(program, 1, False)
+        shrunk = found.shrink(lambda: True)
+        without_faults = progress.SCHEDULES["bare-majority"].play(program, 1, False)
+    assert shrunk.stall == without_faults.stall != found.stall
+    assert shrunk.cluster.records
