@@ -371,7 +371,7 @@ class ClusterState:
         that has crashed or has not started yet has the role "down" and the memory None.
         """
         return tuple(
-            _node(self._labels, *view, plain(disk, "disk"), plain(memory, "memory"))
+            _node(self._labels, (*view, plain(disk, "disk"), plain(memory, "memory")))
             for *view, disk, memory in self._nodes
         )
 
@@ -402,9 +402,8 @@ class _NoHistoryError(Exception):
     """Raised when an invariant reads the history in the model checker."""
 
 
-def _node(
-    labels: Sequence[Any], node: int, role: int, leader: int, epoch: int, disk: Any, memory: Any
-) -> CheckedNode:
+def _node(labels: Sequence[Any], from_engine: tuple[Any, ...]) -> CheckedNode:
+    node, role, leader, epoch, disk, memory = from_engine
     return CheckedNode(
         node=labels[node],
         role=_ROLE_NAMES[role],
@@ -647,7 +646,7 @@ class UserProtocol:
         return bool(self.invariants) or type(self).update_history is not UserProtocol.update_history
 
     def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
-        return self.update_history(history, _node(self._node_table.labels, *node))
+        return self.update_history(history, _node(self._node_table.labels, node))
 
     def _broken_invariants(self, nodes: tuple[Any, ...], has_history: bool, history: Any) -> int:
         """Returns a number in which bit i is set if the i-th invariant is false."""
