@@ -21,8 +21,10 @@ from electionlab._util.untrusted import MAX_DEPTH, check_nesting, shown
 MAX_LINE = 8_000_000
 #: How many bytes a program may write to its standard error for one answer.
 MAX_STDERR = 32_000_000
-#: How often the memory is measured, and whether the process still runs, in seconds.
+#: How often the memory is measured while an answer is overdue, in seconds.
 _CHECK_S = 0.1
+#: How often it is measured otherwise. That takes a look at all processes of the machine.
+_ROUTINE_CHECK_S = 1.0
 _CHUNK = 65_536
 _SHOWN_LINES = 25
 _ADVICE = "print debugging output to stderr, because stdout is only for the answers"
@@ -78,7 +80,7 @@ class Process:
         self._stdin, self._stdout, self._stderr = self._family.pipes
         self._answers = select.poll()
         self._answers.register(self._stdout, select.POLLIN)
-        self._check_at = time.monotonic() + _CHECK_S
+        self._check_at = time.monotonic() + _ROUTINE_CHECK_S
         self._request = self._stderr_tail = b""
 
     def ask(self, line: bytes) -> dict[str, Any]:
@@ -144,7 +146,7 @@ class Process:
         pipes.register(self._stderr, select.POLLIN)
         if unsent:
             pipes.register(self._stdin, select.POLLOUT)
-        new, code = begun, None
+        new, code, check_at = begun, None, time.monotonic() + _CHECK_S
         while b"\n" not in new:
             if len(output) > MAX_LINE:
                 raise self._failed("flood", f"wrote a line of more than {MAX_LINE / 1e6:g} MB")
@@ -152,7 +154,8 @@ class Process:
                 raise self._failed("flood", f"wrote more than {MAX_STDERR / 1e6:g} MB to stderr")
             # The clock is read first, so that a pause of the lab itself is not taken for a hang.
             now = time.monotonic()
-            if now > self._check_at:
+            if now > check_at:
+                check_at = now + _CHECK_S
                 self._check_memory()
                 code = self._family.first.poll()  # a child may keep the pipes open after a crash
             ready = dict(pipes.poll(1000 * _CHECK_S))
@@ -171,7 +174,7 @@ class Process:
         return bytes(output)
 
     def _check_memory(self) -> None:
-        self._check_at = time.monotonic() + _CHECK_S
+        self._check_at = time.monotonic() + _ROUTINE_CHECK_S
         if self._family.used_memory() > self._memory_mb * 1_000_000:
             raise self._failed("memory", f"used more than {self._memory_mb} MB of memory")
 

@@ -269,8 +269,8 @@ class Program(UserProtocol):
 
     def update_history(self, history: History | None, node: Any) -> History | None:
         """Adds a node's new steps to the history of the run, and judges them."""
-        key = node.memory and node.memory["step"]
-        latest = history.latest.get(node.node) if history else None
+        key = node["memory"] and node["memory"]["step"]
+        latest = history.latest.get(node["node"]) if history else None
         step = self._replicas.steps[key] if key else None
         new = []
         while step is not None and step is not latest:
@@ -282,6 +282,12 @@ class Program(UserProtocol):
                 with self._lock:
                     history.broken = self._judge_last_step(history)
         return history
+
+    def _broken_invariants(self, nodes: tuple[Any, ...], has_history: bool, history: Any) -> int:
+        # Nearly always nothing is broken, and then the rules need not be asked one by one.
+        if has_history and not (history and history.broken):
+            return 0
+        return super()._broken_invariants(nodes, has_history, history)
 
     def _judge_last_step(self, history: History) -> BrokenRuleError | None:
         step, judged, self._judged = history.step, self._judged, history
