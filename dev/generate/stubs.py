@@ -128,7 +128,7 @@ def protocols_stub(module: ModuleType) -> str:
         "def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...",
         "def own_policy(protocol: Any) -> TimeoutPolicy | None: ...",
         "def with_named_policy(options: Mapping[str, Any]) -> dict[str, Any]: ...",
-        "def epoch_word(protocol: str) -> str: ...",
+        "def epoch_word(protocol: object) -> str: ...",
         "def make_protocol(",
         "    name: str, nodes: NodesArgument, options: dict[str, Any] | None = None",
         ") -> Protocol: ...",

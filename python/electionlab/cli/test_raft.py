@@ -20,8 +20,9 @@ def test_raft(
     program: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="FOLDER | FILE.py | -- COMMAND...",
-            help="A solution of MIT's course 6.5840, or a program that speaks the line protocol.",
+            metavar="PROGRAM",
+            help="A folder with a solution of MIT's course 6.5840. Or a program that speaks the "
+            "line protocol, as a Python file or as a command after --.",
         ),
     ] = None,
     example: Annotated[

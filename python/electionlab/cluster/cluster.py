@@ -555,7 +555,7 @@ class Cluster(Interventions, _core.Cluster):
         return [node for node, role, its, _ in views if role not in absent and its != leader]
 
     def _as_leader(self, node: Any) -> Leader:
-        return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol.name))
+        return Leader(node, self.view(node)[2], self.now, epoch_word(self.protocol))
 
     def _diagnosis(self) -> tuple[str, str]:
         """Returns the engine's state and reason, and adds causes that the engine does not know."""
@@ -943,7 +943,7 @@ class Cluster(Interventions, _core.Cluster):
                 fields[part] = fields[part] | {"election": own} if nested else own
         if fields["log"] is not None:
             fields["log"] = [LogEntry(**entry) for entry in fields["log"]]
-        return Node(**fields, epoch_word=epoch_word(self.protocol.name))
+        return Node(**fields, epoch_word=epoch_word(self.protocol))
 
     def shown_values(self, node: NodeLike) -> dict[str, str]:
         """Returns the few values that pictures write at a node, as texts by name.
@@ -995,7 +995,7 @@ class Cluster(Interventions, _core.Cluster):
                 message["name"]: [field["name"] for field in message["fields"]]
                 for message in self.protocol.about["messages"]
             },
-            "epoch_word": epoch_word(self.protocol.name),
+            "epoch_word": epoch_word(self.protocol),
             "timers": self.protocol._names("timers")
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),
@@ -1093,7 +1093,7 @@ class Cluster(Interventions, _core.Cluster):
         """
         if not callable(callback):
             raise ValueError(f"callback={callback!r}: must be a function of the new leader")
-        word = epoch_word(self.protocol.name)
+        word = epoch_word(self.protocol)
 
         def observer(event: Event) -> None:
             # Ask the event and not the cluster, because an earlier callback may have crashed the

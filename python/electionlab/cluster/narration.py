@@ -142,7 +142,7 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     """Returns lines of text that say who leads, who follows, and which invariants broke."""
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
-    word = epoch_word(cluster.protocol.name)
+    word = epoch_word(cluster.protocol)
     state, why = cluster._explain()
     if leader is None:
         lines = [

@@ -442,6 +442,7 @@ class UserProtocol:
             They are numbered after the members, in this order. They run the same handlers, so use
             ``ctx.node`` to tell them apart.
         epochs: If true, the engine checks that epochs increase and have at most one leader each.
+        epoch_word: What texts and pictures call an epoch, such as "term" or "ballot".
         majority: Whether an election needs more than half of the voters. For any other rule,
             override `has_quorum`.
         non_voters: The members that never count towards a quorum.
@@ -478,6 +479,7 @@ class UserProtocol:
     commands: tuple[str, ...] = ()
     services: Mapping[str, int] = {}
     epochs: bool = False
+    epoch_word: str = "epoch"
     majority: bool = False
     non_voters: Collection[Any] = ()
     fails_over: bool | None = None
@@ -494,7 +496,7 @@ class UserProtocol:
         self.nodes = given if isinstance(given, int) else len(given)
         self.name = type(self).name or type(self).__name__.lower()
         self.title = type(self).title or self.name
-        for attribute in ("name", "title", "source"):
+        for attribute in ("name", "title", "source", "epoch_word"):
             text = getattr(self, attribute)
             if not isinstance(text, str) or not text.isprintable():
                 raise ValueError(f"{attribute}={text!r}: must be text on one line")

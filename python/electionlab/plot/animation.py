@@ -16,7 +16,6 @@ from electionlab._util.call_errors import explained
 from electionlab.plot import lanes, style, values
 from electionlab.plot.node_map import Link, NodeMap
 from electionlab.plot.titles import headline
-from electionlab.protocols.catalog import epoch_word
 from electionlab.traces import timeline
 from electionlab.traces.timeline import Flight
 from electionlab.traces.trace import Trace
@@ -379,7 +378,7 @@ def _first_value(sample: values.Sample) -> str:
 def _epochs(
     shown: lanes.Lanes, spots: Sequence[tuple[float, float]], sheet: _Keyframes
 ) -> list[str]:
-    word = epoch_word(shown.trace.protocol)
+    word = shown.trace.epoch_word
     changes: dict[int, list[tuple[float, int]]] = {}
     for node, at, epoch in timeline.epoch_changes(shown.trace):
         if node <= shown.trace.nodes:

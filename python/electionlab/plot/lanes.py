@@ -21,7 +21,6 @@ from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab.model.placement import reading_order
 from electionlab.plot import style
 from electionlab.plot.titles import headline
-from electionlab.protocols.catalog import epoch_word
 from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
@@ -295,7 +294,7 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
     marked: dict[int, list[float]] = {}
     for mark in timeline.marks(lanes.trace) if above == 0.0 else ():
         marked.setdefault(mark.node, []).append(points_of(ax, mark.at_ms))
-    word = epoch_word(lanes.trace.protocol)
+    word = lanes.trace.epoch_word
     changes = [
         c for c in timeline.epoch_changes(lanes.trace) if c[0] in lanes and lanes.shows(c[1])
     ]

@@ -77,7 +77,7 @@ def plot_logs(
     nodes = [n for n in map(cluster.node, cluster.protocol.topology.order) if n.log is not None]
     if not nodes:
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
-    logs, word, pitch = [n.log or [] for n in nodes], epoch_word(name), _LARGE + 8
+    logs, word, pitch = [n.log or [] for n in nodes], epoch_word(cluster.protocol), _LARGE + 8
     height = pitch * len(nodes) + 14
     needed = _width(_columns(logs, _LARGE, 560)) + 6
     ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
@@ -320,7 +320,7 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
             _draw_row(ax, place, logs[node], columns, _MEDIUM, f"log-{members[node - 1].node}")
             style.write(ax, 1, -_MEDIUM / 2 - 10, note, transform=place, color=_NOTE, fontsize=7)
     _draw_changes(ax, lanes, changes)
-    return _legend(every, epoch_word(lanes.trace.protocol))
+    return _legend(every, lanes.trace.epoch_word)
 
 
 def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:

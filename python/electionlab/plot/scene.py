@@ -97,7 +97,7 @@ def scene_of(cluster: Cluster) -> Scene:
     return Scene(
         NodeMap.of(protocol.topology, labels, members),
         [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
-        epoch_word(protocol.name),
+        epoch_word(protocol),
         f"{protocol.name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms",
         [_node_state(cluster, node, nodes, ids) for node in nodes.values()],
         messages,
@@ -115,7 +115,7 @@ def scenes_of(
     """
     node_map = NodeMap.of(trace.topology, trace.labels, trace.nodes)
     services = timeline.actor_names(trace)[trace.nodes :]
-    word, caption = epoch_word(trace.protocol), lanes.describe(trace)
+    word, caption = trace.epoch_word, lanes.describe(trace)
     kinds, roles, c = trace.message_kinds, trace.roles, trace.columns
     cuts, said = timeline.cut_spans(trace), timeline.message_labels(trace, flights)
     samples = values.samples_of(lanes.make_lanes(trace, times_ms[0], times_ms[-1], None))

@@ -75,6 +75,7 @@ class Program(UserProtocol):
     timers = ("timer",)
     commands = ("Propose", "Wait")
     epochs = majority = True
+    epoch_word = "term"
     untolerated = ("lost disk",)
     agrees_within_ms = 10_000.0
     invariants = {rule: functools.partial(_holds, rule) for rule in (*CHECKED, NO_CRASH)}  # noqa: RUF012

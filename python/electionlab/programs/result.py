@@ -106,12 +106,19 @@ class RaftTest:
     def _coverage(self) -> list[str]:
         lines = []
         if any(self.runs.values()):
-            runs = ", ".join(f"{count} {name}" for name, count in self.runs.items())
+            names: dict[int, list[str]] = {}
+            for name, count in self.runs.items():
+                names.setdefault(count, []).append(name)
+            runs = "; ".join(
+                f"{count} {'each ' * (len(some) > 1)}of {', '.join(some)}"
+                for count, some in names.items()
+            )
             totals = ", ".join(f"{count:,} {name}" for name, count in self.totals.items())
             lines += _wrapped(f"Runs: {runs}.") + _wrapped(f"In all: {totals.replace('_', ' ')}.")
         for name, reasons in self.missed.items():
             for reason, count in reasons.items():
-                lines += _wrapped(f"Missed in {count} of {self.runs[name]} {name}: {reason}.")
+                runs = _count(self.runs[name], "run")
+                lines += _wrapped(f"Missed in {count} of {runs} of {name}: {reason}.")
         for reason in dict.fromkeys(self.unchecked.values()):
             rules = ", ".join(rule for rule, why in self.unchecked.items() if why == reason)
             lines += _wrapped(f"Not checked: {rules} ({reason}).")

@@ -149,7 +149,8 @@ def _evenly(moves: list[Move]) -> list[Move]:
 
 def _with_fewer_ticks(moves: list[tuple[Move, list[Step]]]) -> list[Move]:
     """Keeps only the last of a node's idle timers in a row, which makes up for the others."""
-    kept, next_is_timer = [], {}
+    kept = []
+    next_is_timer: dict[int, bool] = {}
     for move, steps in reversed(moves):
         is_timer = move["step"] == "fire"
         if not (is_timer and next_is_timer.get(move["node"]) and all(map(is_idle, steps))):

@@ -29,6 +29,7 @@ from electionlab.model.network import Resource, plain
 from electionlab.model.quorums import Quorum
 from electionlab.model.timeout_policy import TimeoutPolicy, check_replacement, checked_policy
 from electionlab.model.topology import Topology
+from electionlab.model.user_protocol import UserProtocol
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -457,9 +458,11 @@ WITH_WORKLOAD: dict[str, type[Protocol]] = {
 globals().update({cls.__name__: cls for cls in WITH_WORKLOAD.values()})
 
 
-def epoch_word(protocol: str) -> str:
+def epoch_word(protocol: Protocol | UserProtocol) -> str:
     """Returns the protocol's own word for an epoch, such as "term" for Raft."""
-    known = PROTOCOLS.get(protocol.removesuffix("_with_workload"))
+    if isinstance(protocol, UserProtocol):
+        return protocol.epoch_word
+    known = PROTOCOLS.get(protocol.name.removesuffix("_with_workload"))
     return str(known.about["epoch_word"]) if known else "epoch"
 
 

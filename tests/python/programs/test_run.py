@@ -87,6 +87,8 @@ def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
     assert result.rule == "one_vote_per_term"
     assert len(result.steps) == 4
     assert result.cluster.violations[0]["invariant"] == result.rule
+    assert result.cluster.trace.epoch_word == "term"
+    assert "epoch" not in str(result.cluster.trace)
 
 
 def test_shrinking_that_runs_out_of_work_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,3 +150,12 @@ def test_election_only_leaves_out_the_log_of_a_program_that_has_one() -> None:
 def test_every_outcome_without_a_verdict_is_json_too(words: list[str], code: int) -> None:
     exit_code, found = command(*words)
     assert (exit_code, found["verdict"], found["html"]) == (code, "unknown", None)
+
+
+def test_a_course_solution_without_go_has_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("raft").mkdir()
+    Path("raft/raft.go").write_text("package raft\nfunc Make(peers []*labrpc.ClientEnd) {}\n")
+    monkeypatch.setenv("PATH", "")
+    code, found = command(".")
+    assert (code, found["verdict"]) == (3, "unknown")
+    assert "Go" in found["sentence"]
