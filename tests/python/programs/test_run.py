@@ -115,7 +115,7 @@ def test_a_crash_is_shrunk_and_shows_the_standard_error() -> None:
 
 
 def test_a_wrong_answer_fails_and_shows_the_steps_before_it() -> None:
-    result = el.test_raft(changed_example('self.role = "leader"', 'self.role = "king"'))
+    result = el.test_raft(changed_example("self.votes.add(sender)", 'self.role = "king"'))
     assert (result.verdict, result.rule) == ("failed", "line_protocol")
     assert result.steps
 
