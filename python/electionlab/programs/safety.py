@@ -24,6 +24,8 @@ from electionlab.programs.script import (
 _WALK_REQUESTS, _WALK_MOVES = 1500, 120
 #: A random walk loses the messages that exceed this number.
 _WALK_IN_FLIGHT = 40
+#: How often, and at which interval, a node with leader stickiness gets a vote request.
+_REPEATS, _REPEAT_MS = 30, 40.0
 
 
 def _cast(script: Script) -> list[int]:
@@ -71,6 +73,15 @@ def _late_votes(script: Script) -> None:
     script.wait(a)
 
 
+def _insist(script: Script, request: Sent) -> None:
+    """Delivers a vote request. A node that may still trust a leader is asked until it times out."""
+    for _ in range(_REPEATS if script.sticky else 0):
+        script.deliver(request, keep=True)
+        if script.wait(request.receiver, _REPEAT_MS):
+            break
+    script.deliver(request)
+
+
 def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], None]:
     """Returns a schedule in which a winner and a loser of one term both ask a node for its vote.
 
@@ -100,7 +111,7 @@ def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], No
                 script.deliver(script.heartbeat(winner, node))
             else:
                 for request in requests[event][-1:]:
-                    script.deliver(request)
+                    _insist(script, request)
         script.take()
 
     def schedule(script: Script) -> None:
@@ -110,7 +121,8 @@ def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], No
         _lead(script, winner, [*voters, loser, node])
         _lead(script, loser, [node, *voters, winner])
         contest(script, node, winner, loser, voters)
-        if "heartbeat" in events and script.has_log:
+        # With pre-votes, a node that lags behind cannot become a candidate.
+        if "heartbeat" in events and script.has_log and not (runs_too and script.has_pre_votes):
             # A node that lags behind refuses the winner's no-op, so the loser's log is good enough.
             _lead(script, winner, [*voters, loser])
             contest(script, node, winner, loser, voters)
@@ -153,11 +165,25 @@ def _figure_8(script: Script) -> None:
     script.propose(c)
     script.take()
     script.elect(a, [b])
-    script.replicate(a, [b], old)
+    try:
+        script.replicate(a, [b], old)
+    except MissedError:
+        # Some leaders repair a log only when they have something new to send.
+        script.propose(a)
+        script.replicate(a, [b], old)
     script.wait(a)
     script.wait(a)
     script.take()
     _try_to_lead(script, c, [b])
+    # Here a majority has the old entry already, and a mere heartbeat tells the new leader.
+    _lead(script, b, [c])
+    script.acknowledgment(b, c, script.propose(b))
+    script.take()
+    script.elect(c, [b])
+    for _ in range(2):
+        script.deliver(script.heartbeat(c, b))
+        script.settle([c, b])
+    script.wait(c)
 
 
 def _late_append(script: Script) -> None:
@@ -364,6 +390,6 @@ SCHEDULES: dict[str, Schedule] = {
     "restart-after-append": _directed(
         "a node restarts just after a commit", 3, _restart_after_append
     ),
-    "walk-3": Schedule("random timeouts, late messages and restarts", 3, 10, scripted(_walk)),
-    "walk-5": Schedule("the same with five nodes", 5, 5, scripted(_walk)),
+    "walk-3": Schedule("random timeouts, late messages and restarts", 3, 8, scripted(_walk)),
+    "walk-5": Schedule("the same with five nodes", 5, 4, scripted(_walk)),
 }

@@ -74,6 +74,7 @@ class Script:
         in_flight: The messages that are neither delivered nor taken, the oldest first.
         sticky: Whether voters have refused a candidate, perhaps because they still trusted a
             leader. From then on, they time out before they are asked.
+        has_pre_votes: Whether a node has asked for pre-votes.
     """
 
     def __init__(self, program: Program, seed: int, record: bool, step_ms: float = 1.0) -> None:
@@ -90,7 +91,7 @@ class Script:
         self.nodes = list(range(1, program.nodes + 1))
         self.random = random.Random(seed)
         self.in_flight: list[Sent] = []
-        self.sticky = False
+        self.sticky = self.has_pre_votes = False
         self._sent = 0
         #: For each proposed value, how many messages were sent before it, and its index in the log.
         self._proposed: dict[int, int] = {}
@@ -243,7 +244,10 @@ class Script:
             if not (sent := self.wait(node)):
                 break
             # A candidate may repeat the requests of its term before it gives up.
-            if self.term(node) > term or any(m.kind not in _NO_PRE_VOTE for m in sent):
+            if self.term(node) > term:
+                return sent
+            if any(message.kind not in _NO_PRE_VOTE for message in sent):
+                self.has_pre_votes = True
                 return sent
         raise MissedError("a node did not start an election when it heard nothing")
 
