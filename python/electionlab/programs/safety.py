@@ -293,63 +293,75 @@ def _restart_after_append(script: Script) -> None:
 
 def _walk(script: Script) -> None:
     """Replaces leaders before they finish their work, and delivers what they left behind."""
-    draw, nodes = script.random, script.nodes
-    led = False
+    draw, led = script.random, False
     for _ in range(_WALK_MOVES):
         if script.history.length > _WALK_REQUESTS:
             break
-        leaders = [node for node in nodes if script.role(node) == "leader"]
+        leaders = [node for node in script.nodes if script.role(node) == "leader"]
         led = led or bool(leaders)
-        leader = max(leaders, key=script.term, default=None)
-        node, *others = _cast(script)
         move = draw.random()
-        if (leader is None and move < 0.6) or move < 0.08:
-            _contest(script, node, others)
-        elif move < 0.45 and leader is not None:
+        if move < (0.08 if leaders else 0.6):
+            _some_election(script)
+        elif move < 0.45:
             # Now and then it is a leader that does not know yet that it was replaced.
-            leader = draw.choice([leader, *leaders])
-            if script.has_log:
-                script.propose(leader, draw.choice([0, 1, 1, 2]))
-            script.wait(leader)
-            group = {leader, *draw.sample(nodes, draw.randint(1, len(nodes)))}
-            recent = script.in_flight[-draw.choice([2, 4, 8]) * len(nodes) :]
-            first = recent[0].number if recent else 0
-            script.settle(group, _since(first), draw.choice([1, 2, 4, 8, 16]))
+            _some_replication(script, draw.choice([max(leaders, key=script.term), *leaders]))
         elif move < 0.92:
-            for _ in range(draw.randint(1, 4)):
-                if script.in_flight:
-                    script.deliver(draw.choice(script.in_flight), keep=draw.random() < 0.2)
+            _some_late_messages(script)
         else:
-            script.restart(draw.choice([leader or node, script.history.step.node, node]))
+            node = draw.choice([*leaders, script.history.step.node, draw.choice(script.nodes)])
+            script.restart(node)
+            _some_late_messages(script, node)
         if (excess := len(script.in_flight) - _WALK_IN_FLIGHT) > 0:
             script.hold(draw.sample(script.in_flight, excess))
     if not led:
         raise MissedError("no node became the leader")
 
 
-def _since(number: int) -> Callable[[Sent], bool]:
-    return lambda message: message.number >= number
-
-
-def _contest(script: Script, node: int, others: list[int]) -> None:
-    """Lets one or two nodes time out, and a majority talk about it, perhaps not to the end."""
+def _some_election(script: Script) -> None:
+    """Lets one or two nodes time out, and a bare majority talk about it, perhaps not to the end."""
     draw = script.random
-    first = script.in_flight[-1].number + 1 if script.in_flight else 0
-    voters = others[: len(others) // 2]
-    for candidate in [*draw.sample(others, draw.choice([0, 0, 1])), node]:
-        if script.role(candidate) != "leader":
-            script.wait(candidate)
-    script.settle(
-        [node, *voters],
-        lambda message: message.number >= first and message.kind not in FROM_LEADER,
-        draw.choice([1, 2, 20, 20, 20, 20]),
-    )
+    node, *others = _cast(script)
+    group = [node, *others[: len(others) // 2]]
+    for _ in range(draw.choice([1, 1, 1, 2])):
+        old = script.sent
+        for candidate in [*draw.sample(others, draw.choice([0, 0, 1])), node]:
+            if script.role(candidate) != "leader":
+                script.wait(candidate)
+        if draw.random() < 0.4:
+            _some_late_messages(script, node)
+        is_new = functools.partial(_is_after, old, without=FROM_LEADER)
+        # The first limit lets the requests arrive, and leaves the votes in flight.
+        script.settle(group, is_new, draw.choice([len(group) - 1, 20, 20]))
 
 
-def _directed(
-    description: str, nodes: int, schedule: Callable[[Script], None], *, needs_log: bool = True
-) -> Schedule:
-    return Schedule(description, nodes, 2, scripted(schedule), needs_log)
+def _some_replication(script: Script, leader: int) -> None:
+    """Lets a leader get some values and talk to some nodes for a while."""
+    draw, nodes = script.random, script.nodes
+    if script.has_log:
+        script.propose(leader, draw.choice([0, 1, 1, 2]))
+    script.wait(leader)
+    group = {leader, *draw.sample(nodes, draw.randint(1, len(nodes)))}
+    is_recent = functools.partial(_is_after, script.sent - draw.choice([2, 4, 8]) * len(nodes))
+    script.settle(group, is_recent, draw.choice([1, 2, 4, 8, 16]))
+
+
+def _some_late_messages(script: Script, receiver: int | None = None) -> None:
+    """Delivers a few messages of any age, and keeps a copy of some."""
+    draw = script.random
+    for _ in range(draw.randint(1, 4)):
+        if messages := script.matching(receiver=receiver):
+            script.deliver(draw.choice(messages), keep=draw.random() < 0.2)
+
+
+def _is_after(number: int, message: Sent, without: Sequence[str] = ()) -> bool:
+    return message.number > number and message.kind not in without
+
+
+# --- the table ------------------------------------------------------------------------------------
+
+
+def _directed(description: str, nodes: int, schedule: Callable[[Script], None]) -> Schedule:
+    return Schedule(description, nodes, 2, scripted(schedule), needs_log=True)
 
 
 def _election(description: str, schedule: Callable[[Script], None]) -> Schedule:

@@ -72,6 +72,7 @@ class Script:
         nodes: The nodes' numbers.
         random: The schedule's source of random numbers.
         in_flight: The messages that are neither delivered nor taken, the oldest first.
+        sent: How many messages have been sent.
         sticky: Whether voters have refused a candidate, perhaps because they still trusted a
             leader. From then on, they time out before they are asked.
         has_pre_votes: Whether a node has asked for pre-votes.
@@ -92,7 +93,7 @@ class Script:
         self.random = random.Random(seed)
         self.in_flight: list[Sent] = []
         self.sticky = self.has_pre_votes = False
-        self._sent = 0
+        self.sent = 0
         #: For each proposed value, how many messages were sent before it, and its index in the log.
         self._proposed: dict[int, int] = {}
         self._index: dict[int, int] = {}
@@ -151,7 +152,7 @@ class Script:
         """Proposes new values, and returns the last one."""
         for _ in range(count):
             value = len(self._proposed) + 1
-            self._proposed[value] = self._sent
+            self._proposed[value] = self.sent
             self._command(node, "Propose", value=value)
         return len(self._proposed)
 
@@ -185,9 +186,9 @@ class Script:
         new = []
         for step in reversed(steps):
             for send in step.answer.get("send", ()):
-                self._sent += 1
+                self.sent += 1
                 fields = send["message"]
-                new.append(Sent(self._sent, step.node, send["to"], fields["kind"], fields, cause))
+                new.append(Sent(self.sent, step.node, send["to"], fields["kind"], fields, cause))
                 if fields["kind"] == "AppendEntries" and "prev_log_index" in fields:
                     entries = fields.get("entries") or ()
                     for index, entry in enumerate(entries, fields["prev_log_index"] + 1):

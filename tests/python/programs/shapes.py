@@ -70,7 +70,34 @@ class Sticky(Raft):
             super().on_message(sender, message)
 
 
-SHAPES = {"one-entry": OneEntry, "lazy": Lazy, "one-call": OneCall, "sticky": Sticky, **VARIANTS}
+class OldReplies(Raft):
+    """A bug: a leader counts the acknowledgments of its earlier terms."""
+
+    def on_append_entries_reply(self, sender, message):
+        if message.success:
+            message.match_index = min(message.match_index, len(self.log))
+            message.term = self.term
+        super().on_append_entries_reply(sender, message)
+
+
+class UnstoredEntries(Raft):
+    """A bug: a follower does not store the entries that it accepts."""
+
+    def on_append_entries(self, sender, message):
+        self.store = lambda: None
+        super().on_append_entries(sender, message)
+        del self.store
+
+
+SHAPES = {
+    "one-entry": OneEntry,
+    "lazy": Lazy,
+    "one-call": OneCall,
+    "sticky": Sticky,
+    "old-replies": OldReplies,
+    "unstored-entries": UnstoredEntries,
+    **VARIANTS,
+}
 
 if __name__ == "__main__":
     Raft.bug = next((name for name in sys.argv[1:] if name in BUGS), "")
