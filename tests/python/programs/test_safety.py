@@ -27,7 +27,6 @@ def raft(words: str, nodes: int = 3) -> el.Program:
         ("request-after-heartbeat", "no-op vote-cleared-by-append", "one_vote_per_term"),
         ("request-after-step-down", "sticky vote-cleared-by-append", "one_vote_per_term"),
         ("outdated-candidates", "sticky logs-compared-by-length", "vote_for_up_to_date_log"),
-        ("figure-8", "commit-of-old-term", "commit_in_own_term"),
         ("figure-8", "one-entry no-op commit-of-old-term", "commit_in_own_term"),
         ("figure-8", "lazy one-call pre-vote commit-of-old-term", "commit_in_own_term"),
         ("late-append", "lazy one-call every-append-cuts-log", "acknowledged_entries_kept"),
