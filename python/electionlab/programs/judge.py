@@ -34,6 +34,8 @@ CHECKED = (
     "one_leader_per_epoch", "term_never_decreases", "newer_term_adopted", "leader_keeps_its_term",
     "stale_term_rejected", "message_matches_state", *_VOTE_RULES[:2], *_LOG_RULES, *_APPLY_RULES,
 )  # fmt: skip
+#: The reason for the only gap that a user has asked for.
+ONLY_ELECTS = "the program only elects"
 
 #: The rules that a node breaks if it forgets something in a restart.
 _STORED_RULES = (
@@ -206,8 +208,8 @@ class Judge(Replay):
     def _start(self, n: _Node, stored: Any, answer: _Body) -> None:
         s, term = n.server, answer["term"]
         if answer.get("election_only"):
-            self._lose_logs("the program only elects")
-            self._give_up(_APPLY_RULES, "the program only elects")
+            self._lose_logs(ONLY_ELECTS)
+            self._give_up(_APPLY_RULES, ONLY_ELECTS)
         while n.stores and n.stores[-1].stored != stored:
             self._undo(n, n.stores.pop())
         promised, line, vote = n.promise
@@ -324,11 +326,17 @@ class Judge(Replay):
         others = [(to, b) for to, b in sends if not any(b is reply for reply in replies)]
         if kind == "RequestVote" and _key(sender, s.name, body) not in self._ballots:
             return others
+        if kind == "RequestVote" and not replies:
+            # Such as "RequestVoteResponse". It may be a vote, which the candidate may count.
+            for other in (b["kind"] for to, b in others if to == sender):
+                if other not in ("RequestVote", "PreVote", *_FROM_LEADER):
+                    reason = f"RequestVote is answered with {other} instead of RequestVoteReply"
+                    self._give_up(_VOTE_RULES, reason)
         self._enter(n, min(body["term"], term))
         if kind in _FROM_LEADER and body["term"] == s.term:
             n.heard = s.term
             if self._logs and body.get("entries") and not replies:
-                self._lose_logs("an AppendEntries is not answered at once")
+                self._lose_logs("an AppendEntries gets no AppendEntriesReply at once")
             if self._logs:
                 n.sure = min(n.sure, s.log.common(self._led[s.term]))
                 n.stable = min(n.stable, n.sure)

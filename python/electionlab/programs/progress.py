@@ -253,15 +253,11 @@ class _Run:
     def check_progress(self, nodes: Sequence[int], electing: str, committing: str) -> None:
         """Checks that these nodes agree on a leader, and that all of them apply a new value."""
         first, terms = self.proposed + 1, set()
-        #: When each leader last got a proposal, and the index at which it put the first one.
+        #: When each leader last got a proposal.
         asked_ms: dict[int, float] = {}
-        index: dict[int, int] = {}
 
         def has_applied(node: int) -> bool:
-            committed = self.answer(node).get("commit_index", 0)
-            return self.highest_value[node] >= first or (
-                committed >= index.get(self.term(node), committed + 1)
-            )
+            return self.highest_value[node] >= first
 
         def is_done() -> bool:
             leader = self.leader(nodes)
@@ -272,10 +268,7 @@ class _Run:
                 now_ms = self.cluster.now
                 if term not in asked_ms or now_ms - asked_ms[term] > 5 * self.timeout_ms:
                     asked_ms[term] = now_ms
-                    before = self.answer(leader).get("last_log_index")
                     self.propose(leader)
-                    if before is not None:
-                        index.setdefault(term, before + 1)
             return all(map(has_applied, nodes))
 
         if (seconds := self.wait(is_done)) is None:
@@ -291,7 +284,7 @@ class _Run:
         if len(terms) > 5:
             sentence += f", while the leader changes {len(terms) - 1} times"
         elif not any(self.highest_value.values()):
-            sentence += " (no node has ever applied a value; is this a Raft that only elects?)"
+            sentence += " (no node has ever applied one; without a log, use --election-only)"
         raise self.fail(committing, sentence, nodes)
 
     def check_calm(self) -> str:

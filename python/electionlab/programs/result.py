@@ -37,6 +37,7 @@ class RaftTest:
         seed: The seed of that run, or else of the test.
         repeat: A shell command that repeats that run, or else the test.
         repeatable: Whether the program gave the same answers twice, or None if that is not known.
+        election_only: Whether only elections were tested. The program itself may ask for that.
         runs: The number of completed runs of each schedule.
         missed: By schedule, why runs did not reach its situation, and how many.
         totals: The requests, elections, commits and faults of all runs.
@@ -58,6 +59,7 @@ class RaftTest:
     seed: int = 0
     repeat: str = ""
     repeatable: bool | None = None
+    election_only: bool = False
     runs: dict[str, int] = dataclasses.field(default_factory=dict)
     missed: dict[str, dict[str, int]] = dataclasses.field(default_factory=dict)
     totals: dict[str, int] = dataclasses.field(default_factory=dict)

@@ -11,6 +11,8 @@ Every node knows self.node (its number), self.peers and self.majority. A handler
     self.apply(index, value)
     print(...)
 
+The fields of a message are attributes, such as message.term. Its entries are a list of dicts.
+
 Write the parts marked "Election" first. When they pass, set election_only to False, and write the
 parts marked "Log".
 """

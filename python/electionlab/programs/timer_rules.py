@@ -122,10 +122,17 @@ def _timeouts(script: Script) -> Timeouts:
     return timeouts(program)
 
 
+def _request(script: Script, candidate: int, voter: int) -> Sent:
+    """Returns a candidate's last vote request to a voter, taken."""
+    if not (requests := script.take(candidate, voter, ["RequestVote"])):
+        raise MissedError("a candidate did not ask all nodes for their votes at once")
+    return requests[-1]
+
+
 def _ask(script: Script, candidate: int, voter: int) -> bool:
     """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
     script.campaign([candidate], [voter])
-    script.deliver(script.matching(candidate, voter, ["RequestVote"])[-1])
+    script.deliver(_request(script, candidate, voter))
     return _is_granted(script.take(voter, kinds=VOTING))
 
 
@@ -198,7 +205,7 @@ def _late_grant(script: Script) -> Outcome | None:
     (shortest_ms, pause_ms), seen_ms = _timeouts(script), 0.0
     for attempt in range(_ATTEMPTS):
         script.campaign([3], [2])
-        stale = script.take(3, 1, ["RequestVote"])[-1]
+        stale = _request(script, 3, 1)
         script.campaign([1], [2, 3])
         for reply in script.deliver(stale):
             script.deliver(reply)
@@ -213,7 +220,7 @@ def _late_grant(script: Script) -> Outcome | None:
         raise MissedError("a node kept timing out before it could be asked for its vote")
     term = script.term(3)
     setting = f"Node 3 is a candidate, and learns of the later term {term} from a reply."
-    if not _is_granted(script.deliver(script.matching(1, 3, ["RequestVote"])[-1])):
+    if not _is_granted(script.deliver(_request(script, 1, 3))):
         return _stall(
             script,
             "vote_free_in_new_term",
@@ -272,7 +279,7 @@ def _must_time_out(
 def _refusals(script: Script) -> Outcome | None:
     # Both requests have one term, because many correct programs reset the timer at a new term.
     script.campaign([1, 2], [3])
-    first, second = (script.take(node, 3, ["RequestVote"])[-1] for node in (1, 2))
+    first, second = (_request(script, node, 3) for node in (1, 2))
     if not _is_granted(script.deliver(first)):
         raise MissedError("a candidate did not get the votes that it deserved")
     setting = f"Nodes 1 and 2 are candidates in term {script.term(1)}. Node 3 votes for node 1."

@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.programs import EXAMPLE, shrinking
+from electionlab.programs import EXAMPLE, progress, shrinking
 from electionlab.programs.judge import CHECKED
 from electionlab.programs.statements import STATEMENTS
 
@@ -73,9 +73,39 @@ def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
     result = el.test_raft(node, runs=1)
     assert (result.verdict, result.repeatable, result.cluster) == ("passed", True, None)
     assert result.totals["elections"] > 0 == result.totals["commits"]
+    assert result.election_only
     assert "figure-8" not in result.runs
     assert "log_matching" in result.unchecked
     assert all(name in str(result) for name in (*result.runs, *result.unchecked))
+
+
+def changed_raft(*changes: tuple[str, str]) -> str:
+    text = Path(RAFT[1]).read_text(encoding="utf-8")
+    for old, new in changes:
+        assert old in text
+        text = text.replace(old, new)
+    Path("node.py").write_text(text, encoding="utf-8")
+    return "node.py"
+
+
+def test_replies_of_an_unknown_kind_neither_fail_nor_pass() -> None:
+    node = changed_raft(("VoteReply", "VoteResponse"), ("vote_reply", "vote_response"))
+    result = el.test_raft(node, schedule="bare-majority")
+    assert result.verdict == "unknown"
+    assert "RequestVoteResponse" in result.unchecked["leader_has_quorum"]
+
+
+def test_a_commit_index_does_not_make_up_for_applying(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(progress, "_PATIENCE", 3)
+    monkeypatch.setattr(progress, "_BLOCKED_MS", 0)
+    node = changed_raft(("self.apply(", "max("), ('- 1]["value"])', '- 1]["term"])'))
+    assert el.test_raft(node, schedule="bare-majority").rule == "majority_commits"
+
+
+def test_a_candidate_that_asks_only_some_nodes_misses_a_situation() -> None:
+    old = "self.peers:\n            self.send(peer, kind"
+    node = changed_raft((old, old.replace("peers", "peers[:1]")))
+    assert "refused-votes" in el.test_raft(node, schedule="refused-votes").missed
 
 
 def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
