@@ -132,7 +132,8 @@ def _request(script: Script, candidate: int, voter: int) -> Sent:
 def _ask(script: Script, candidate: int, voter: int) -> bool:
     """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
     script.campaign([candidate], [voter])
-    script.deliver(_request(script, candidate, voter))
+    if not script.deliver(_request(script, candidate, voter)):
+        script.wait(voter, 50)  # a handler may sleep before it replies
     return _is_granted(script.take(voter, kinds=VOTING))
 
 
