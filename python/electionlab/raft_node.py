@@ -133,7 +133,11 @@ class RaftNode:
                 if request["op"] == "save":
                     import pickle
 
-                    answer = _encode({"saved": pickle.dumps(node).hex()})
+                    try:
+                        answer = _encode({"saved": pickle.dumps(node).hex()})
+                    except (pickle.PicklingError, AttributeError, TypeError):
+                        # A lambda, for example, is no mistake. The lab then repeats the requests.
+                        answer = '{"saved":null}'
                 elif request["op"] == "load":
                     import pickle
 

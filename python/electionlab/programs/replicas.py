@@ -126,7 +126,8 @@ class Replicas:
     def _save(self, node: int) -> None:
         step = self._at.get(node)
         if step and step.saved is None and "save" in step.start.get("offers", ()):
-            step.saved = self._ask(node, {"op": "save"})
+            answer = self._ask(node, {"op": "save"})
+            step.saved = None if answer["saved"] is None else answer
 
     def _replay(self, node: int, target: Step) -> bool:
         """Repeats the steps up to ``target``, and returns whether all answers were the same."""

@@ -108,6 +108,11 @@ def test_a_candidate_that_asks_only_some_nodes_misses_a_situation() -> None:
     assert "refused-votes" in el.test_raft(node, schedule="refused-votes").missed
 
 
+def test_a_node_that_cannot_be_pickled_passes() -> None:
+    node = changed_raft(("self.votes = set()", "self.votes, self.rule = set(), lambda: 1"))
+    assert el.test_raft(node, schedule="heartbeats").verdict == "passed"
+
+
 def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
     node = changed_example("in (None, sender)", "in (None, *self.peers)")
     Path(node).write_text(
