@@ -285,8 +285,9 @@ class Script:
                 for message in self.matching(kinds=["RequestVote"])
                 if message.fields["term"] == term
             }
-            if (node := next((n for n in candidates if n not in asking), None)) is None:
+            if not (behind := [node for node in candidates if node not in asking]):
                 return
+            node = behind[0]
             self.take(node, kinds=VOTING)
             before = self.term(node)
             self.time_out(node)
