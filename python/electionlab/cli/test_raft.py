@@ -35,6 +35,9 @@ def test_raft(
     election_only: Annotated[
         bool, typer.Option("--election-only", help="Test only elections, for a Raft without a log.")
     ] = False,
+    no_restarts: Annotated[
+        bool, typer.Option("--no-restarts", help="Restart no node, for a Raft that stores nothing.")
+    ] = False,
     schedule: Annotated[
         str | None, typer.Option(metavar="NAME", help="Play only this schedule.")
     ] = None,
@@ -88,7 +91,7 @@ def test_raft(
         program = program or [str(EXAMPLE)]
         result = run.test_raft(
             program if len(program) > 1 else program[0], seed=seed, runs=runs, schedule=schedule,
-            election_only=election_only,
+            election_only=election_only, restarts=not no_restarts,
             time_limit_s=duration_ms("--time-limit", time_limit) / 1000,
             timeout_s=duration_ms("--timeout", timeout) / 1000,
             memory_mb=byte_count("--memory", memory) // 10**6, progress=False if quiet else None,

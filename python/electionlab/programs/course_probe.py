@@ -188,7 +188,7 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
     if run.calls and not run.stores:
         notes.append(
             "The solution does not persist anything yet, so a restart makes it forget its vote and "
-            "its log. Expect failures in runs with restarts until persist() is written."
+            "its log. Until persist() is written, test it with --no-restarts."
         )
     if run.blocks:
         notes.append(

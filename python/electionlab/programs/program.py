@@ -119,6 +119,8 @@ class Program(UserProtocol):
         weakref.finalize(self, self._replicas.close)
         #: Clusters on several threads share the processes and the judge.
         self._lock = threading.Lock()
+        #: Whether the schedules of a test may restart a node.
+        self.may_restart = True
         self._judge = Judge(self.nodes)
         #: The history that the judge has read.
         self._judged: History | None = None

@@ -62,15 +62,18 @@ class _EndOfRunError(Exception):
         self.stall, self.missed = stall, missed
 
 
-def _faults(nodes: int, seed: int) -> list[_Fault]:
+def _faults(nodes: int, seed: int, may_restart: bool = True) -> list[_Fault]:
     """Draws the faults of one run. Runs differ in the kinds, so that none hides another's harm."""
     draw = random.Random(f"faults {seed}")
     kinds = [("isolate", "isolate", "crash", "deafen", "heal"), ("isolate",), ("crash",)][seed % 3]
+    if not may_restart:
+        kinds = tuple("isolate" if kind == "crash" else kind for kind in kinds)
     faults = []
     if lateness := draw.choice([0, 0.2, 1.5]):
         faults.append(_Fault(0, "delay", 1, lateness))
     for _ in range(10):
-        target = draw.choice(["leader", "next leader", "next leader", draw.randint(1, nodes)])
+        targets: list[int | str] = ["leader", "next leader", "next leader", draw.randint(1, nodes)]
+        target = draw.choice(targets)
         pause = draw.choice([0, 0.03, 0.3, 1]) * draw.random()
         if draw.random() < 0.7:
             # The fault then hits a leader whose last entries have reached only some nodes.
@@ -377,7 +380,7 @@ def _without_faults(program: Program, seed: int, record: bool) -> Outcome:
 
 
 def _with_faults(program: Program, seed: int, record: bool) -> Outcome:
-    return _play(program, seed, record, _faults(program.nodes, seed))
+    return _play(program, seed, record, _faults(program.nodes, seed, program.may_restart))
 
 
 _FAULTS = "random faults aimed at the leader, and then the checks of progress"

@@ -309,7 +309,8 @@ def _walk(script: Script) -> None:
             _some_late_messages(script)
         else:
             node = draw.choice([*leaders, script.history.step.node, draw.choice(script.nodes)])
-            script.restart(node)
+            if script.may_restart:
+                script.restart(node)
             _some_late_messages(script, node)
         if (excess := len(script.in_flight) - _WALK_IN_FLIGHT) > 0:
             script.hold(draw.sample(script.in_flight, excess))

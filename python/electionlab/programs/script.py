@@ -88,7 +88,7 @@ class Script:
             seed=seed,
             record=record,
         )
-        self.step_ms = step_ms
+        self.step_ms, self.may_restart = step_ms, program.may_restart
         self.nodes = list(range(1, program.nodes + 1))
         self.random = random.Random(seed)
         self.in_flight: list[Sent] = []
@@ -158,6 +158,8 @@ class Script:
 
     def restart(self, node: int) -> list[Sent]:
         """Crashes a node and starts it again with what it has stored."""
+        if not self.may_restart:
+            raise MissedError("it needs a restart")
         self._act({"action": "crash", "node": node})
         return self._act({"action": "restart", "node": node})
 

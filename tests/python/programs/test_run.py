@@ -69,8 +69,10 @@ def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> Non
 
 
 def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
-    node = changed_example("(term=self.term)", "(term=self.term, voted_for=self.voted_for)")
-    result = el.test_raft(node, runs=1)
+    # The example's bug shows only after a restart.
+    result = el.test_raft(EXAMPLE, runs=1, restarts=False)
+    assert result.totals["restarts"] == 0
+    assert "voter-restarts" in result.missed
     assert (result.verdict, result.repeatable, result.cluster) == ("passed", True, None)
     assert result.totals["elections"] > 0 == result.totals["commits"]
     assert result.election_only
