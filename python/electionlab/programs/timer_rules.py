@@ -36,6 +36,7 @@ RULES = {
         "An AppendEntries of an earlier term does not reset the election timer."
     ),
     "follower_times_out": "A follower that hears from nobody starts an election.",
+    "leader_sends_heartbeats": "A leader sends heartbeats even if no client proposes anything.",
     "candidate_retries": "A candidate whose election has no winner starts another one.",
     "vote_free_in_new_term": "A node's vote in one term does not bind it in a later term.",
     "vote_for_current_log": (
@@ -321,6 +322,47 @@ def _split_vote(script: Script) -> Outcome | None:
     )
 
 
+# --- what a leader must do without proposals ---
+
+
+def _second_term(script: Script) -> Outcome | None:
+    script.elect(1, [2, 3])
+    script.settle(script.nodes)
+    script.elect(2, [3, 1])
+    script.settle(script.nodes)
+    # The leader's loop gets time to notice that it has been deposed.
+    script.wait(1, _timeouts(script).shortest_ms / 2)
+    script.elect(1, [3, 2])
+    for _ in range(3):
+        script.settle(script.nodes)
+        if not script.wait(1, 3 * LONG_MS) and script.role(1) == "leader":
+            return _stall(
+                script,
+                "leader_sends_heartbeats",
+                f"node 1 leads term {script.term(1)}, but stops sending heartbeats",
+                "Node 1 leads, and then node 2 does.",
+                f"Node 1 is elected again in term {script.term(1)}, and gets no proposal.",
+                f"It sends nothing for {3 * LONG_MS / 1000:.0f} s.",
+            )
+    return None
+
+
+def _idle_repair(script: Script) -> Outcome | None:
+    script.elect(1, [2])
+    script.replicate(1, [2], value := script.propose(1))
+    script.take(receiver=3)
+    script.elect(2, [1, 3])
+    try:
+        script.acknowledgment(2, 3, value)
+    except MissedError:
+        if script.role(2) != "leader":
+            raise
+        # The next proposal may still repair the log, so this is no stall.
+        warning = "a new leader does not repair a follower's log while no client proposes anything"
+        return Outcome(script.cluster, warning=warning)
+    return None
+
+
 # --- votes that must be granted ---
 
 
@@ -390,10 +432,10 @@ def _schedule(
     """Returns a schedule that reports a stall only if all trials end in one."""
 
     def play(program: Program, seed: int, record: bool) -> Outcome:
-        # Measuring in the middle of a trial would take the processes away from it.
-        timeouts(program)
+        # The steps take just enough time to be told apart in a diagram.
+        play_trial = scripted(trial, step_ms=min(1.0, timeouts(program).shortest_ms / 500))
         for number in range(trials):
-            outcome = scripted(trial, step_ms=0)(program, (seed * trials + number) % 2**63, record)
+            outcome = play_trial(program, (seed * trials + number) % 2**63, record)
             if outcome.stall is None:
                 break
         return outcome
@@ -405,12 +447,18 @@ SCHEDULES = {
     "heartbeats": _schedule("a follower that keeps getting heartbeats", _heartbeats),
     "split-vote": _schedule("an election that nobody can win", _split_vote, trials=1),
     "new-term": _schedule("a vote request after a vote in an earlier term", _new_term, trials=1),
+    "second-term": _schedule(
+        "an idle leader that is elected a second time", _second_term, trials=1
+    ),
     "granted-votes": _schedule("a follower that keeps granting votes", _grants),
     "late-grant": _schedule("a vote request just before a timeout, in a known term", _late_grant),
     "refused-votes": _schedule("a follower that keeps refusing votes", _refusals),
     "stale-heartbeats": _schedule("a follower that hears only a deposed leader", _stale_appends),
     "mismatched-heartbeats": _schedule(
         "a follower whose log does not match the heartbeats", _mismatches, needs_log=True
+    ),
+    "idle-repair": _schedule(
+        "a follower that lags behind an idle leader", _idle_repair, trials=1, needs_log=True
     ),
     "equal-logs": _schedule(
         "a candidate whose log equals the voter's", _equal_logs, trials=1, needs_log=True

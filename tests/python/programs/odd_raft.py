@@ -105,6 +105,18 @@ class OnlyNewTermResets(ResetAtNewTerm):
     bug = "timer-not-reset-by-grant"
 
 
+class BeatsOnlyInTermOne(Raft):
+    def on_timeout(self, timer):
+        if timer != "heartbeat" or self.term == 1:
+            super().on_timeout(timer)
+
+
+class NeverBacksUp(Raft):
+    def on_append_entries_reply(self, sender, message):
+        if message.success:
+            super().on_append_entries_reply(sender, message)
+
+
 class GrantStopsTimer(Raft):
     def on_request_vote(self, sender, message):
         super().on_request_vote(sender, message)

@@ -21,6 +21,7 @@ MISTAKES = [
     ("log-longer-and-later", "shorter-log", "vote_for_current_log"),
     ("MismatchKeepsTimer", "mismatched-heartbeats", "heartbeat_resets_timer"),
     ("OnlyNewTermResets", "late-grant", "grant_resets_timer"),
+    ("BeatsOnlyInTermOne", "second-term", "leader_sends_heartbeats"),
     ("GrantStopsTimer", "refused-votes", "follower_times_out"),
     ("NeedsLongerLog", "equal-logs", "vote_for_current_log"),
     ("NeedsAllVotes", "bare-majority", "majority_elects"),
@@ -63,6 +64,13 @@ def test_a_correct_raft_reaches_every_situation_and_passes(name):
                 outcome = schedule.play(program, 1, False)
                 found = outcome.stall, outcome.missed, outcome.cluster.history.broken
                 assert found == (None, "", None), f"{title}, seed 1"
+
+
+@pytest.mark.parametrize("name", ["", "NeverBacksUp"])
+def test_a_log_that_an_idle_leader_does_not_repair_is_a_warning(name):
+    with raft(name) as program:
+        outcome = progress.SCHEDULES["idle-repair"].play(program, 1, False)
+    assert (outcome.stall, bool(outcome.warning)) == (None, bool(name))
 
 
 def test_the_timeouts_are_measured():
