@@ -222,7 +222,9 @@ def _late_grant(script: Script) -> Outcome | None:
         raise MissedError("a node kept timing out before it could be asked for its vote")
     term = script.term(3)
     setting = f"Node 3 is a candidate, and learns of the later term {term} from a reply."
-    if not _is_granted(script.deliver(_request(script, 1, 3))):
+    if not (replies := script.deliver(_request(script, 1, 3))):
+        raise MissedError("a node did not answer a vote request at once")
+    if not _is_granted(replies):
         return _stall(
             script,
             "vote_free_in_new_term",
