@@ -81,10 +81,10 @@ def raft_rules() -> Rows:
 
 
 def raft_schedules() -> Rows:
-    yield "schedule", "what happens", "nodes", "runs", "needs a log"
+    yield "schedule", "what happens", "nodes", "runs", "needs"
     for name, each in SCHEDULES.items():
-        needs_log = "yes" if each.needs_log else "no"
-        yield f"`{name}`", escaped(each.description), str(each.nodes), str(each.runs), needs_log
+        needs = ", ".join(["a log"] * each.needs_log + ["a restart"] * each.needs_restart)
+        yield f"`{name}`", escaped(each.description), str(each.nodes), str(each.runs), needs
 
 
 TABLES: dict[str, Callable[..., Rows]] = {

@@ -80,7 +80,7 @@ def test_etcd_behind_the_interface_is_understood_and_its_folder_is_unchanged(
     before = contents(tmp_path)
     monkeypatch.chdir(package)
     built = course.build(tmp_path)
-    assert built.notes == []
+    assert (built.notes, built.restarts) == ([], True)
     history, messages = play(built)
     assert unchecked(history) == {}
     assert applied(history) == {(2, 11), (4, 12)}
@@ -111,6 +111,8 @@ def test_a_solution_that_only_elects_and_does_not_persist(tmp_path: Path) -> Non
     history, messages = play(built, restart=False)
     assert history.step.start["election_only"]
     assert {"RequestVote", "Heartbeat"} <= {message["kind"] for message in messages}
+    result = el.test_raft(tmp_path, schedule="voter-restarts")
+    assert (result.verdict, result.election_only, result.restarts) == ("unknown", True, False)
 
 
 @pytest.mark.parametrize(

@@ -72,11 +72,13 @@ class Built(NamedTuple):
         command: The program and its arguments, for `Program`.
         env: The environment variables that it needs.
         notes: Sentences for the user, such as which fields of the messages were not understood.
+        restarts: Whether to test restarts, which is pointless if the solution persists nothing.
     """
 
     command: list[str]
     env: dict[str, str]
     notes: list[str]
+    restarts: bool
 
 
 def build(folder: str | os.PathLike[str]) -> Built:
@@ -109,7 +111,8 @@ def build(folder: str | os.PathLike[str]) -> Built:
             _write(draft, json.dumps({**learned, "notes": notes + learned["notes"]}))
             (scratch / program.name).replace(program)
             draft.replace(settings)
-    return Built([str(program), str(settings)], dict(_ENV), json.loads(_read(settings))["notes"])
+    learned = json.loads(_read(settings))
+    return Built([str(program), str(settings)], dict(_ENV), learned["notes"], learned["restarts"])
 
 
 def _read(file: Path) -> str:

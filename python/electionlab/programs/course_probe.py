@@ -185,10 +185,11 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
         notes.append("The solution sent no RPC in 10 s, so it may still be the course's skeleton.")
     elif election_only:
         notes.append("Start adds nothing to a log yet, so only elections are tested.")
-    if run.calls and not run.stores:
+    restarts = run.stores or not run.calls
+    if not restarts:
         notes.append(
-            "The solution does not persist anything yet, so a restart makes it forget its vote and "
-            "its log. Until persist() is written, test it with --no-restarts."
+            "The solution does not persist anything yet, so it is tested as with --no-restarts. "
+            "Raft is not safe without persist(), so test again when you have written it."
         )
     if run.blocks:
         notes.append(
@@ -208,7 +209,7 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
         notes += _missing(method, reading, election_only)
     return {
         "election_only": election_only, "renumbered": renumbered, "methods": methods,
-        "notes": list(dict.fromkeys(notes)),
+        "restarts": restarts, "notes": list(dict.fromkeys(notes)),
     }  # fmt: skip
 
 

@@ -38,6 +38,8 @@ class RaftTest:
         repeat: A shell command that repeats that run, or else the test.
         repeatable: Whether the program gave the same answers twice, or None if that is not known.
         election_only: Whether only elections were tested. The program itself may ask for that.
+        restarts: Whether the test could restart nodes. It is False if you asked for that, and for
+            a course solution that persists nothing.
         runs: The number of completed runs of each schedule.
         missed: By schedule, why runs did not reach its situation, and how many.
         totals: The requests, elections, commits and faults of all runs.
@@ -60,6 +62,7 @@ class RaftTest:
     repeat: str = ""
     repeatable: bool | None = None
     election_only: bool = False
+    restarts: bool = True
     runs: dict[str, int] = dataclasses.field(default_factory=dict)
     missed: dict[str, dict[str, int]] = dataclasses.field(default_factory=dict)
     totals: dict[str, int] = dataclasses.field(default_factory=dict)

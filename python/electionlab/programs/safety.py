@@ -271,7 +271,8 @@ def _divergent_logs(script: Script) -> None:
         script.wait(a, 50)
         script.commit(b, [a, c])
         # The repaired log must be on the disk.
-        script.restart(a)
+        if script.may_restart:
+            script.restart(a)
         _lead(script, a, [b, c])
 
 
@@ -373,11 +374,11 @@ SCHEDULES: dict[str, Schedule] = {
     "late-votes": _election("votes of an old term arrive late or twice", _late_votes),
     "voter-restarts": _election(
         "a voter restarts between two vote requests", _two_requests("winner", "restart", "loser")
-    ),
+    )._replace(needs_restart=True),
     "candidate-restarts": _election(
         "a candidate restarts and is asked for its vote",
         _two_requests("restart", "loser", "winner", runs_too=True),
-    ),
+    )._replace(needs_restart=True),
     "request-after-heartbeat": _election(
         "a voter hears from the leader between two vote requests",
         _two_requests("winner", "heartbeat", "loser"),
@@ -389,7 +390,7 @@ SCHEDULES: dict[str, Schedule] = {
     "vote-in-known-term": _election(
         "a node votes in a term that it already knows, and restarts",
         _two_requests("heartbeat", "loser", "restart", "winner"),
-    ),
+    )._replace(needs_restart=True),
     "outdated-candidates": _directed(
         "a longer but older log asks for votes, and then a shorter one", 3, _outdated_candidates
     ),
@@ -402,7 +403,7 @@ SCHEDULES: dict[str, Schedule] = {
     "divergent-logs": _directed("a heartbeat reaches a log that differs", 3, _divergent_logs),
     "restart-after-append": _directed(
         "a node restarts just after a commit", 3, _restart_after_append
-    ),
+    )._replace(needs_restart=True),
     "walk-3": Schedule("random timeouts, late messages and restarts", 3, 8, scripted(_walk)),
     "walk-5": Schedule("the same with five nodes", 5, 4, scripted(_walk)),
 }

@@ -52,6 +52,7 @@ class Schedule(NamedTuple):
         play: Takes the program, a seed and whether to record, and runs until the first violation.
             The same arguments and answers give the same run.
         needs_log: Whether it is left out for a Raft that only elects.
+        needs_restart: Whether it is left out of a test without restarts.
     """
 
     description: str
@@ -59,3 +60,4 @@ class Schedule(NamedTuple):
     runs: int
     play: Callable[[Program, int, bool], Outcome]
     needs_log: bool = False
+    needs_restart: bool = False

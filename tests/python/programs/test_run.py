@@ -72,7 +72,8 @@ def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
     # The example's bug shows only after a restart.
     result = el.test_raft(EXAMPLE, runs=1, restarts=False)
     assert result.totals["restarts"] == 0
-    assert "voter-restarts" in result.missed
+    assert (result.restarts, result.missed) == (False, {})
+    assert "voter-restarts" not in result.runs
     assert (result.verdict, result.repeatable, result.cluster) == ("passed", True, None)
     assert result.totals["elections"] > 0 == result.totals["commits"]
     assert result.election_only
@@ -88,6 +89,16 @@ def changed_raft(*changes: tuple[str, str]) -> str:
         text = text.replace(old, new)
     Path("node.py").write_text(text, encoding="utf-8")
     return "node.py"
+
+
+def test_a_program_that_stores_nothing_is_told_how_to_test_the_rest() -> None:
+    node = changed_example("self.persist(term=self.term)", "pass")
+    assert "--no-restarts" in str(el.test_raft(node, **RESTART))
+    assert "--no-restarts" not in str(el.test_raft(EXAMPLE, **RESTART))
+    code, found = command(node, "--no-restarts", "--schedule", "walk-3", "--runs", "1")
+    assert (code, found["restarts"], found["totals"]["restarts"]) == (0, False, 0)
+    assert "--no-restarts" in found["repeat"]
+    assert command(node, "--no-restarts", "--schedule", "voter-restarts")[0] == 2
 
 
 def test_replies_of_an_unknown_kind_neither_fail_nor_pass() -> None:
