@@ -257,6 +257,9 @@ class Script:
     def depose(self, node: int, others: Sequence[int]) -> None:
         """Makes a leader step down: by a reply with a newer term if possible, or by a restart."""
         newest = max(others, key=self.term)
+        is_newest = self.role(node) == "leader" and self.term(newest) <= self.term(node)
+        if is_newest and not self.may_restart:
+            self.hold(self.time_out(newest))
         if self.role(node) == "leader" and self.term(newest) > self.term(node):
             # The leader hears only the reply, so its log stays as it is.
             for message in (self.matching(node, newest) or self.wait(node))[-len(self.nodes) :]:
