@@ -30,6 +30,8 @@ NO_CRASH = "no_crash"
 _TICK_MS = 10.0
 #: Time must pass between two timers, even if a program keeps asking for a wake-up in the past.
 _SHORTEST_SLEEP_MS = 1.0
+#: The longest timer that the engine takes. Some programs write a huge time for "never".
+_LONGEST_SLEEP_MS = 1e9
 _SHOWN = ("last_log_index", "commit_index")
 
 
@@ -227,7 +229,8 @@ class Program(UserProtocol):
         if memory["wake_ms"] is None:
             ctx.cancel_timer("timer")
         else:
-            ctx.set_timer("timer", max(0.0, memory["wake_ms"] - memory["ahead_ms"] - ctx.clock_ms))
+            after_ms = memory["wake_ms"] - memory["ahead_ms"] - ctx.clock_ms
+            ctx.set_timer("timer", min(max(0.0, after_ms), _LONGEST_SLEEP_MS))
 
     def _ask(self, ctx: NodeContext, request: dict[str, Any]) -> dict[str, Any]:
         """Gets the program's answer to a request, and does what the answer says."""

@@ -126,6 +126,11 @@ def test_a_node_that_cannot_be_pickled_passes() -> None:
     assert el.test_raft(node, schedule="heartbeats").verdict == "passed"
 
 
+def test_a_wake_up_may_be_far_away() -> None:
+    node = changed_raft(("self.random.uniform(150, 300)", "1e11 if self.node == 3 else 200"))
+    assert el.test_raft(node, schedule="heartbeats").verdict == "passed"
+
+
 def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
     node = changed_example("in (None, sender)", "in (None, *self.peers)")
     Path(node).write_text(
