@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import functools
+import math
 import os
 import shlex
 import signal
@@ -112,6 +113,40 @@ _GUARD = 'read _; kill -9 "-$1" $(grep -ls "$2" /proc/[0-9]*/environ | cut -d/ -
 _MARK = "ELECTIONLAB_FAMILY"
 
 
+class _Census:
+    """Finds the members of all families, with one look at each new process of the machine.
+
+    Attributes:
+        families: Each family's members by their ids, under its mark and under its session's id.
+        seen: The processes that have been looked at.
+    """
+
+    def __init__(self) -> None:
+        self.families: dict[int | str | None, dict[int, Any]] = {}
+        self.seen: set[int] = set()
+        self._taken_at = -math.inf
+
+    def update(self, unless_within_s: float = 0.0) -> None:
+        """Adds the new processes to their families, unless that has just been done."""
+        import psutil
+
+        if (now := time.monotonic()) < self._taken_at + unless_within_s:
+            return
+        pids = set(psutil.pids())
+        for pid in pids - self.seen if self.families else ():
+            with contextlib.suppress(psutil.Error, OSError):
+                process = psutil.Process(pid)
+                members = self.families.get(os.getsid(pid))
+                if members is None:
+                    members = self.families.get(process.environ().get(_MARK), {})
+                members[pid] = process
+        # This comes last, because another thread or a finalizer may update in between.
+        self.seen, self._taken_at = pids, now
+
+
+_census = _Census()
+
+
 class ProcessFamily:
     """A process and all that it starts, which never outlive this process. Not for Windows.
 
@@ -124,11 +159,10 @@ class ProcessFamily:
     """
 
     def __init__(self, command: Sequence[str], env: Mapping[str, str]) -> None:
-        import psutil
-
         self._owner, self._mark = os.getpid(), os.urandom(8).hex()
-        self._seen = set(psutil.pids())
-        self._members: list[psutil.Process] = []
+        # A member could get the id of a process that was seen long ago and has ended since.
+        _census.update(unless_within_s=1.0)
+        self._members: dict[int, Any] = {}
         self._guard: subprocess.Popen[bytes] | None = None
         self.is_closed = False
         pipe, null = subprocess.PIPE, subprocess.DEVNULL
@@ -136,6 +170,8 @@ class ProcessFamily:
             command, 0, env={**env, _MARK: self._mark}, start_new_session=True,
             stdin=pipe, stdout=pipe, stderr=pipe,
         )  # fmt: skip
+        _census.families[self._mark] = _census.families[first.pid] = self._members
+        _census.seen.discard(first.pid)
         self._files = [file for file in (first.stdin, first.stdout, first.stderr) if file]
         try:
             self._guard = subprocess.Popen(
@@ -143,6 +179,7 @@ class ProcessFamily:
                 env={"PATH": os.defpath}, start_new_session=True,
                 stdin=pipe, stdout=null, stderr=null,
             )  # fmt: skip
+            _census.seen.add(self._guard.pid)
             self.pipes = [file.fileno() for file in self._files]
             for descriptor in self.pipes:
                 os.set_blocking(descriptor, False)
@@ -154,13 +191,13 @@ class ProcessFamily:
         """Returns the resident memory of all members, in bytes."""
         import psutil
 
-        self._find_new_members()
+        _census.update()
         total = 0
-        for member in tuple(self._members):
+        for member in tuple(self._members.values()):
             try:
                 total += member.memory_info().rss
             except psutil.Error:
-                self._members.remove(member)
+                self._members.pop(member.pid, None)
         return total
 
     def kill(self) -> None:
@@ -171,9 +208,13 @@ class ProcessFamily:
             return
         with contextlib.suppress(OSError):
             os.killpg(self.first.pid, signal.SIGKILL)
-        while self._find_new_members():
+        while True:
+            _census.update()
+            self._members.pop(self.first.pid, None)  # it cannot leave its group
+            if not self._members:
+                return
             with contextlib.suppress(psutil.Error):
-                self._members.pop().kill()
+                self._members.popitem()[1].kill()
 
     def close(self) -> None:
         """Kills all members, and closes the pipes. In a fork of this process, it does nothing."""
@@ -181,24 +222,14 @@ class ProcessFamily:
             return
         self.kill()
         self.is_closed = True
+        del _census.families[self._mark]
+        _census.families.pop(self.first.pid, None)
         for file in self._files:
             file.close()
         if self._guard:
             self._guard.kill()
             self._guard.communicate()
         self.first.wait()
-
-    def _find_new_members(self) -> bool:
-        """Looks at each new process of the machine once, and returns whether there are members."""
-        import psutil
-
-        seen, self._seen = self._seen, set(psutil.pids())
-        for pid in self._seen - seen:
-            with contextlib.suppress(psutil.Error, OSError):
-                process = psutil.Process(pid)
-                if os.getsid(pid) == self.first.pid or process.environ().get(_MARK) == self._mark:
-                    self._members.append(process)
-        return bool(self._members)
 
 
 # --- files ----------------------------------------------------------------------------------------

@@ -141,14 +141,9 @@ class Judge(Replay):
             BrokenRuleError: Raft does not allow the step. Its ``line`` is the step's number.
         """
         self._line += 1
-        n, answer = self._nodes[step.node], step.answer
-        same = step.before is not None and answer == step.before.answer
-        if (
-            same
-            and step.request["op"] == "timer"
-            and not (answer.get("send") or answer.get("apply"))
-        ):
+        if step.is_idle:
             return
+        n, answer = self._nodes[step.node], step.answer
         try:
             self._step(n, step.request, answer)
         except BrokenRuleError as broken:

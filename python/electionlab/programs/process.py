@@ -25,6 +25,9 @@ MAX_STDERR = 32_000_000
 _CHECK_S = 0.1
 #: How often it is measured otherwise. That takes a look at all processes of the machine.
 _ROUTINE_CHECK_S = 1.0
+#: How long an answer is awaited before stderr is read. A wait shorter than the kernel's tick costs
+#: more, because a hardware timer is set for it.
+_SOON_MS = 5
 _CHUNK = 65_536
 _SHOWN_LINES = 25
 _ADVICE = "print debugging output to stderr, because stdout is only for the answers"
@@ -89,6 +92,10 @@ class Process:
         Raises:
             ProgramError: The program misbehaves.
         """
+        return self.parsed(self.exchange(line))
+
+    def exchange(self, line: bytes) -> bytes:
+        """Like `ask`, but returns the answer's line, which is yet to be `parsed`."""
         try:
             if self._family.is_closed:
                 raise ValueError("the process has been closed")
@@ -97,19 +104,19 @@ class Process:
             self._request = line
             unsent = self._write(line + b"\n")
             # Most answers come at once. Debugging output can wait in its pipe, where it is free.
-            output = _read(self._stdout) if not unsent and self._answers.poll(1) else b""
+            output = _read(self._stdout) if not unsent and self._answers.poll(_SOON_MS) else b""
             if not output.endswith(b"\n"):
                 output = self._wait_for_line(unsent, output)
             first, _, extra = output.partition(b"\n")
-            answer = self._parsed(first)
             if extra:
+                self.parsed(first)  # debugging output before the answer is the more likely fault
                 raise self._extra_output(extra)
             if time.monotonic() > self._check_at:
                 self._check_memory()
         except BaseException:
             self.close()
             raise
-        return answer
+        return first
 
     def close(self) -> None:
         """Kills the process and everything that it has started."""
@@ -178,7 +185,8 @@ class Process:
         if self._family.used_memory() > self._memory_mb * 1_000_000:
             raise self._failed("memory", f"used more than {self._memory_mb} MB of memory")
 
-    def _parsed(self, line: bytes) -> dict[str, Any]:
+    def parsed(self, line: bytes) -> dict[str, Any]:
+        """Returns the JSON object in the line of the last answer, or raises ProgramError."""
         try:
             _check_nesting(line)
             answer = _decode(line.decode())

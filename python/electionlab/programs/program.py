@@ -15,7 +15,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.validation import above_zero, milliseconds, whole_number
 from electionlab.conformance.rules import BrokenRuleError
 from electionlab.conformance.spec import MAX_SERVERS
-from electionlab.model.user_protocol import Message, NodeContext, UserProtocol
+from electionlab.model.user_protocol import _ROLES, Message, NodeContext, UserProtocol
 from electionlab.programs.judge import CHECKED, Judge
 from electionlab.programs.process import Process
 from electionlab.programs.replicas import Replicas
@@ -164,14 +164,20 @@ class Program(UserProtocol):
         """Returns the role, leader and term of the program's last answer."""
         return ctx.memory["role"], ctx.memory["leader"], ctx.memory["term"]
 
+    def _view(
+        self, node: int, members: int, actors: int, disk: Any, memory: Any
+    ) -> tuple[int, int, int]:
+        # This runs after every tick, and the answers have been validated already.
+        return _ROLES[memory["role"]], memory["leader"] or 0, memory["term"]
+
     def on_start(self, ctx: NodeContext) -> None:
         """Starts the program with what it has stored."""
-        key = ctx.disk["stored"]
+        stored = self._step(ctx.disk["stored"])
         ctx.memory["clock_ms"] = round(ctx.clock_ms, 3)
         self._ask(ctx, {
             "op": "start", "now_ms": ctx.memory["clock_ms"], "node": ctx.node, "nodes": ctx.members,
             "seed": ctx.random.getrandbits(31),
-            "stored": self._replicas.steps[key].answer["store"] if key else None,
+            "stored": stored.answer["store"] if stored else None,
         })  # fmt: skip
         self._set_timer(ctx)
 
@@ -212,6 +218,13 @@ class Program(UserProtocol):
         """Returns a proposal for a soak test."""
         return "Propose", {"value": random.randint(1, 999_999)}
 
+    def _step(self, key: int) -> Step | None:
+        """Returns the step that a node's state names. The key 0 stands for none."""
+        step = self._replicas.find(key)
+        if key and step is None:
+            raise KeyError(key)
+        return step
+
     def _input(self, ctx: NodeContext, request: dict[str, Any]) -> None:
         wake_ms = ctx.memory["wake_ms"]
         self._ask(ctx, request)
@@ -235,13 +248,15 @@ class Program(UserProtocol):
     def _ask(self, ctx: NodeContext, request: dict[str, Any]) -> dict[str, Any]:
         """Gets the program's answer to a request, and does what the answer says."""
         memory = ctx.memory
-        before = self._replicas.steps[memory["step"]] if memory["step"] else None
+        before = self._step(memory["step"])
         if before and before.crash:
             return {}
         with self._lock:
             step = self._replicas.step(ctx.node, before, request)
         answer, now_ms = step.answer, request["now_ms"]
         memory["step"] = step.key
+        if step.is_idle and memory["tick_ms"] and "store" not in answer:
+            return answer
         if step.crash:
             memory.update(role="follower", leader=None, wake_ms=None)
             ctx.note(step.crash.partition("\n")[0])
@@ -275,9 +290,15 @@ class Program(UserProtocol):
 
     def update_history(self, history: History | None, node: Any) -> History | None:
         """Adds a node's new steps to the history of the run, and judges them."""
-        key = node["memory"] and node["memory"]["step"]
-        latest = history.latest.get(node["node"]) if history else None
-        step = self._replicas.steps[key] if key else None
+        return self._with_new_steps(history, node["node"], node["memory"])
+
+    def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
+        # This runs after every tick, so it does without a CheckedNode.
+        return self._with_new_steps(history, node[0], node[-1])
+
+    def _with_new_steps(self, history: History | None, node: int, memory: Any) -> History | None:
+        latest = history.latest.get(node) if history else None
+        step = self._step(memory["step"]) if memory else None
         new = []
         while step is not None and step is not latest:
             new.append(step)

@@ -19,8 +19,17 @@ from electionlab.programs.steps import Step
 _RECENT = 20_000
 #: How often a program is given to reach an earlier state again.
 _ATTEMPTS = 3
+#: How many validated answers are kept, and how many bytes each may have. Most answers are repeats.
+_KNOWN_ANSWERS, _KNOWN_BYTES = 2000, 1000
 
 _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+
+
+def _line(request: dict[str, Any]) -> bytes:
+    # Most requests are timers, and the encoder is slow to start.
+    if request["op"] == "timer":
+        return b'{"op":"timer","now_ms":%a}' % request["now_ms"]
+    return _encode(request).encode()
 
 
 class NotRepeatableError(ValueError):
@@ -44,7 +53,10 @@ class Replicas:
 
     def __init__(self, launch: Callable[[], Process], nodes: int) -> None:
         self._launch, self._nodes = launch, nodes
-        self.steps: weakref.WeakValueDictionary[int, Step] = weakref.WeakValueDictionary()
+        # A WeakValueDictionary costs several times as much for each step.
+        self._steps: dict[int, weakref.ref[Step]] = {}
+        self._sweep_at = 2 * _RECENT
+        self._answers: dict[tuple[int, str, bytes], dict[str, Any]] = {}
         self._recent: collections.deque[Step] = collections.deque(maxlen=_RECENT)
         self._processes: dict[int, Process] = {}
         #: The step after which each node's process is.
@@ -54,6 +66,11 @@ class Replicas:
         self.election_only = False
         self.difference = ""
 
+    def find(self, key: int) -> Step | None:
+        """Returns the step with this key, if it is still in use."""
+        reference = self._steps.get(key)
+        return reference() if reference else None
+
     def step(self, node: int, before: Step | None, request: dict[str, Any]) -> Step:
         """Returns the step that follows ``before`` if the node gets this request.
 
@@ -61,10 +78,10 @@ class Replicas:
             ProgramError: The program misbehaves. A crash after its first start is a step instead.
             NotRepeatableError: The program does not reach ``before`` again.
         """
-        line = _encode(request).encode()
+        line = _line(request)
         digest = hashlib.blake2b(b"%d %b" % (before.key if before else 0, line), digest_size=7)
         key = int.from_bytes(digest.digest(), "big")
-        step = self.steps.get(key)
+        step = self.find(key)
         if step is None:
             if before is None or self._at.get(node) is not before:
                 self._return_to(node, before)
@@ -78,7 +95,10 @@ class Replicas:
                     raise
                 last = {"role": "follower", "term": before.answer["term"] if before else 0}
                 step = Step(key, before, node, request, last, str(error))
-            self.steps[key] = step
+            self._steps[key] = weakref.ref(step)
+            if len(self._steps) > self._sweep_at:
+                self._steps = {key: alive for key, alive in self._steps.items() if alive()}
+                self._sweep_at = 2 * max(_RECENT, len(self._steps))
         self._recent.append(step)
         return step
 
@@ -90,7 +110,20 @@ class Replicas:
             self.launched += 1
         self.asked += 1
         process = self._processes[node]
-        answer = process.ask(line or _encode(request).encode())
+        output = process.exchange(line or _line(request))
+        key = node, request["op"], output
+        if (answer := self._answers.get(key)) is None:
+            answer = self._validated(process, output, node, request)
+            if len(self._answers) >= _KNOWN_ANSWERS:
+                self._answers.clear()
+            if len(output) <= _KNOWN_BYTES and request["op"] != "start":
+                self._answers[key] = answer
+        return answer
+
+    def _validated(
+        self, process: Process, output: bytes, node: int, request: dict[str, Any]
+    ) -> dict[str, Any]:
+        answer = process.parsed(output)
         try:
             checked_answer(answer, request, node, self._nodes)
         except ProgramError as error:

@@ -21,10 +21,11 @@ class Step:
         start: The answer to the process's "start", which says what the program offers.
         saved: The program's answer to "save" after this step, if it was asked.
         crash: If the process ended instead of answering, the error's text. Otherwise "".
+        is_idle: Whether this timer repeats the last answer, and sends and applies nothing.
     """
 
-    __slots__ = ("__weakref__", "answer", "before", "crash", "key", "node", "request", "saved",
-                 "start")  # fmt: skip
+    __slots__ = ("__weakref__", "answer", "before", "crash", "is_idle", "key", "node", "request",
+                 "saved", "start")  # fmt: skip
 
     def __init__(
         self,
@@ -39,6 +40,12 @@ class Step:
         self.request, self.answer, self.crash = request, answer, crash
         self.start: dict[str, Any] = before.start if before else answer
         self.saved: dict[str, Any] | None = None
+        self.is_idle = (
+            before is not None
+            and request["op"] == "timer"
+            and (answer is before.answer or answer == before.answer)
+            and not (crash or answer.get("send") or answer.get("apply"))
+        )
 
 
 class History:
