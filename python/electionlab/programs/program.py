@@ -172,7 +172,7 @@ class Program(UserProtocol):
 
     def on_start(self, ctx: NodeContext) -> None:
         """Starts the program with what it has stored."""
-        stored = self._step(ctx.disk["stored"])
+        stored = self._replicas.named(ctx.disk["stored"])
         ctx.memory["clock_ms"] = round(ctx.clock_ms, 3)
         self._ask(ctx, {
             "op": "start", "now_ms": ctx.memory["clock_ms"], "node": ctx.node, "nodes": ctx.members,
@@ -218,13 +218,6 @@ class Program(UserProtocol):
         """Returns a proposal for a soak test."""
         return "Propose", {"value": random.randint(1, 999_999)}
 
-    def _step(self, key: int) -> Step | None:
-        """Returns the step that a node's state names. The key 0 stands for none."""
-        step = self._replicas.find(key)
-        if key and step is None:
-            raise KeyError(key)
-        return step
-
     def _input(self, ctx: NodeContext, request: dict[str, Any]) -> None:
         wake_ms = ctx.memory["wake_ms"]
         self._ask(ctx, request)
@@ -243,12 +236,14 @@ class Program(UserProtocol):
             ctx.cancel_timer("timer")
         else:
             after_ms = memory["wake_ms"] - memory["ahead_ms"] - ctx.clock_ms
-            ctx.set_timer("timer", min(max(0.0, after_ms), _LONGEST_SLEEP_MS))
+            after_ms = min(max(0.0, after_ms), _LONGEST_SLEEP_MS)
+            # This runs after every tick, and ctx.set_timer would validate the time again.
+            ctx._timers.append((0, 0, (after_ms, after_ms)))
 
     def _ask(self, ctx: NodeContext, request: dict[str, Any]) -> dict[str, Any]:
         """Gets the program's answer to a request, and does what the answer says."""
         memory = ctx.memory
-        before = self._step(memory["step"])
+        before = self._replicas.named(memory["step"])
         if before and before.crash:
             return {}
         with self._lock:
@@ -277,10 +272,10 @@ class Program(UserProtocol):
             ctx.disk.update(content=_outline(answer["store"]), stored=step.key)
             ctx.persist()
         for sent in answer.get("send", ()):
-            fields = sent["message"]
-            if (kind := fields["kind"]) in self.messages:
-                fields = {name: value for name, value in fields.items() if name != "kind"}
-            ctx.send(sent["to"], kind if kind in self.messages else "Other", **fields)
+            fields, kinds = dict(sent["message"]), self.messages
+            kind = fields.pop("kind") if fields["kind"] in kinds else "Other"
+            # ctx.send would validate and copy the message again.
+            ctx._sends.append((sent["to"], kinds.index(kind), fields))
         for entry in answer.get("apply", ()):
             memory["last_applied"] = entry["index"]
             ctx.note(f"applies {entry.get('value')!r:.40} at index {entry['index']}")
@@ -298,7 +293,7 @@ class Program(UserProtocol):
 
     def _with_new_steps(self, history: History | None, node: int, memory: Any) -> History | None:
         latest = history.latest.get(node) if history else None
-        step = self._step(memory["step"]) if memory else None
+        step = self._replicas.named(memory["step"]) if memory else None
         new = []
         while step is not None and step is not latest:
             new.append(step)

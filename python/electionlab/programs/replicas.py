@@ -66,10 +66,13 @@ class Replicas:
         self.election_only = False
         self.difference = ""
 
-    def find(self, key: int) -> Step | None:
-        """Returns the step with this key, if it is still in use."""
-        reference = self._steps.get(key)
-        return reference() if reference else None
+    def named(self, key: int) -> Step | None:
+        """Returns the step that a node's state names, or None for the key 0."""
+        if not key:
+            return None
+        if (step := self._steps[key]()) is None:
+            raise KeyError(key)
+        return step
 
     def step(self, node: int, before: Step | None, request: dict[str, Any]) -> Step:
         """Returns the step that follows ``before`` if the node gets this request.
@@ -81,7 +84,7 @@ class Replicas:
         line = _line(request)
         digest = hashlib.blake2b(b"%d %b" % (before.key if before else 0, line), digest_size=7)
         key = int.from_bytes(digest.digest(), "big")
-        step = self.find(key)
+        step = self._steps[key]() if key in self._steps else None
         if step is None:
             if before is None or self._at.get(node) is not before:
                 self._return_to(node, before)

@@ -130,7 +130,7 @@ def test_the_memory_of_a_child_counts():
 
 
 def test_the_memory_is_measured_although_every_answer_comes_at_once(monkeypatch):
-    monkeypatch.setattr(module, "_CHECK_S", 0)
+    monkeypatch.setattr(module, "_ROUTINE_CHECK_S", 0)
     monkeypatch.setattr(system.ProcessFamily, "used_memory", lambda self: 2_000_000)
     assert failure(Process(["cat"], memory_mb=1)).kind == "memory"
 
@@ -202,6 +202,13 @@ def test_close_ends_children_orphans_and_daemons_but_no_other_program():
     with contextlib.closing(other):
         assert_ended(pids)
         assert other.ask(b"{}") == {}
+
+
+def test_close_ends_a_daemon_that_was_first_seen_when_another_program_ended():
+    with contextlib.closing(Process([*PYTHON, FAMILY, "daemon"])) as process:
+        pids = process.ask(REQUEST)["pids"]
+        Process(["cat"]).close()
+    assert_ended(pids)
 
 
 def test_ctrl_c_ends_the_program(monkeypatch):

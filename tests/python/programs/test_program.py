@@ -46,13 +46,13 @@ def counter():
 @pytest.fixture
 def asked(monkeypatch):
     """Records each request that reaches a process, as (process, op)."""
-    found, ask = [], Process.ask
+    found, ask = [], Process.exchange
 
     def recording(self, line):
         found.append((self, line.split(b'"')[3].decode()))
         return ask(self, line)
 
-    monkeypatch.setattr(Process, "ask", recording)
+    monkeypatch.setattr(Process, "exchange", recording)
     return found
 
 
@@ -329,6 +329,17 @@ def test_the_processes_end_when_the_program_is_no_longer_used(asked):
     gc.collect()
     with pytest.raises(ValueError, match="closed"):
         asked[0][0].ask(b'{"op":"timer"}')
+
+
+def test_an_answer_that_was_right_for_one_node_is_validated_for_another():
+    idle, send = '"role":"follower","term":0', '"send":[{"to":2,"message":{"kind":"Hello"}}]'
+    script = f"read _; echo '{{{idle}}}'; while read _; do echo '{{{idle},{send}}}'; done"
+    with el.Program(["sh", "-c", script], 2) as program:
+        cluster = el.Cluster(program, seed=1)
+        cluster.run_for(1)
+        cluster.command(1, "Propose", value=1)
+        with pytest.raises(ProgramError, match="not the sender"):
+            cluster.command(2, "Propose", value=1)
 
 
 def test_options_for_one_node_are_refused(counter):
