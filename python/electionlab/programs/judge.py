@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+from collections.abc import Hashable
 from typing import Any, NamedTuple
 
 from electionlab.conformance import rules
@@ -124,9 +125,9 @@ class Judge(Replay):
         #: The log of each term's leader, as far as it is known.
         self._led: dict[int, Log] = {}
         #: The requests for real votes. Some programs also use RequestVote for their pre-votes.
-        self._ballots: set[str] = set()
+        self._ballots: set[Hashable] = set()
         #: For each reply that says yes, the highest index that it may stand for in each term.
-        self._replies: dict[str, dict[int, int]] = {}
+        self._replies: dict[Hashable, dict[int, int]] = {}
         self._proposed: set[int] = set()
         #: The value and line of each (index, term), and the value, node and line of each index.
         self._values: dict[tuple[int, int | None], tuple[Any, int]] = {}
@@ -585,8 +586,11 @@ def _position(body: _Body, which: str) -> tuple[int | None, int | None]:
     return (None, None) if index is None or term is None else (index, term)
 
 
-def _key(sender: str, receiver: str, body: _Body) -> str:
-    return f"{sender} {receiver} {sorted(body.items())}"
+def _key(sender: str, receiver: str, body: _Body) -> Hashable:
+    try:
+        return sender, receiver, frozenset(body.items())
+    except TypeError:  # a field is a list or an object
+        return sender, receiver, str(sorted(body.items()))
 
 
 def _a(kind: str) -> str:

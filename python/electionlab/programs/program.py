@@ -227,7 +227,9 @@ class Program(UserProtocol):
     def _wake(self, ctx: NodeContext) -> dict[str, Any]:
         memory = ctx.memory
         now_ms = memory["clock_ms"] = max(memory["clock_ms"], memory["wake_ms"])
-        memory["wake_ms"] = round(now_ms + memory["tick_ms"], 3) if memory["tick_ms"] else None
+        tick_ms = memory["tick_ms"]
+        # round(x, 3) goes through decimal digits, which is too slow for every tick.
+        memory["wake_ms"] = round((now_ms + tick_ms) * 1000) / 1000 if tick_ms else None
         return self._ask(ctx, {"op": "timer", "now_ms": now_ms})
 
     def _set_timer(self, ctx: NodeContext) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import collections
-import hashlib
 import json
 import math
 import time
@@ -19,6 +18,8 @@ from electionlab.programs.steps import Step
 _RECENT = 20_000
 #: How often a program is given to reach an earlier state again.
 _ATTEMPTS = 3
+#: A step's key is the Karp-Rabin fingerprint of its requests, modulo this random prime.
+_PRIME = 3_020_429_741_292_301_427
 #: How many validated answers are kept, and how many bytes each may have. Most answers are repeats.
 _KNOWN_ANSWERS, _KNOWN_BYTES = 2000, 1000
 
@@ -82,8 +83,8 @@ class Replicas:
             NotRepeatableError: The program does not reach ``before`` again.
         """
         line = _line(request)
-        digest = hashlib.blake2b(b"%d %b" % (before.key if before else 0, line), digest_size=7)
-        key = int.from_bytes(digest.digest(), "big")
+        earlier = before.key << 8 * len(line) if before else 0
+        key = (earlier + int.from_bytes(line, "big")) % _PRIME
         step = self._steps[key]() if key in self._steps else None
         if step is None:
             if before is None or self._at.get(node) is not before:
