@@ -61,6 +61,8 @@ class SavedRun:
             return "it shows a real system"
         if self.trace.why_read_only:
             return "the engine could not reproduce or verify its trace"
+        if protocol["in_python"] and protocol["name"] == "program":
+            return "a page cannot run your program"
         if protocol["in_python"]:
             return "its protocol is written in Python"
         if protocol.get("timeout_policy"):

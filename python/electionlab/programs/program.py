@@ -74,7 +74,7 @@ class Program(UserProtocol):
         "HeartbeatReply", "PreVote", "PreVoteReply", "InstallSnapshot", "InstallSnapshotReply",
         "Other",
     )  # fmt: skip
-    timers = ("timer",)
+    timers = ("wake-up",)
     commands = ("Propose", "Wait")
     epochs = majority = True
     epoch_word = "term"
@@ -235,7 +235,7 @@ class Program(UserProtocol):
     def _set_timer(self, ctx: NodeContext) -> None:
         memory = ctx.memory
         if memory["wake_ms"] is None:
-            ctx.cancel_timer("timer")
+            ctx.cancel_timer("wake-up")
         else:
             after_ms = memory["wake_ms"] - memory["ahead_ms"] - ctx.clock_ms
             after_ms = min(max(0.0, after_ms), _LONGEST_SLEEP_MS)
