@@ -15,7 +15,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.validation import above_zero, milliseconds, whole_number
 from electionlab.conformance.rules import BrokenRuleError
 from electionlab.conformance.spec import MAX_SERVERS
-from electionlab.model.user_protocol import _ROLES, Message, NodeContext, UserProtocol
+from electionlab.model.user_protocol import Message, NodeContext, UserProtocol
 from electionlab.programs.judge import CHECKED, Judge
 from electionlab.programs.process import Process
 from electionlab.programs.replicas import Replicas
@@ -164,12 +164,6 @@ class Program(UserProtocol):
         """Returns the role, leader and term of the program's last answer."""
         return ctx.memory["role"], ctx.memory["leader"], ctx.memory["term"]
 
-    def _view(
-        self, node: int, members: int, actors: int, disk: Any, memory: Any
-    ) -> tuple[int, int, int]:
-        # This runs after every tick, and the answers have been validated already.
-        return _ROLES[memory["role"]], memory["leader"] or 0, memory["term"]
-
     def on_start(self, ctx: NodeContext) -> None:
         """Starts the program with what it has stored."""
         stored = self._replicas.named(ctx.disk["stored"])
@@ -287,14 +281,8 @@ class Program(UserProtocol):
 
     def update_history(self, history: History | None, node: Any) -> History | None:
         """Adds a node's new steps to the history of the run, and judges them."""
-        return self._with_new_steps(history, node["node"], node["memory"])
-
-    def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
-        # This runs after every tick, so it does without a CheckedNode.
-        return self._with_new_steps(history, node[0], node[-1])
-
-    def _with_new_steps(self, history: History | None, node: int, memory: Any) -> History | None:
-        latest = history.latest.get(node) if history else None
+        memory = node["memory"]
+        latest = history.latest.get(node["node"]) if history else None
         step = self._replicas.named(memory["step"]) if memory else None
         new = []
         while step is not None and step is not latest:
