@@ -33,7 +33,8 @@ _APPLY_RULES = ("state_machine_safety", "applied_in_order")
 #: The rules that the judge checks. All but "applied_in_order" are rules of `electionlab.conform`.
 CHECKED = (
     "one_leader_per_epoch", "term_never_decreases", "newer_term_adopted", "leader_keeps_its_term",
-    "stale_term_rejected", "message_matches_state", *_VOTE_RULES[:2], *_LOG_RULES, *_APPLY_RULES,
+    "stale_term_rejected", "message_matches_state", "commit_never_decreases", *_VOTE_RULES[:2],
+    *_LOG_RULES, *_APPLY_RULES,
 )  # fmt: skip
 #: The reason for the only gap that a user has asked for.
 ONLY_ELECTS = "the program only elects"
@@ -147,6 +148,7 @@ class Judge(Replay):
         n, answer = self._nodes[step.node], step.answer
         try:
             self._step(n, step.request, answer)
+            _check_commit_index(step)
         except BrokenRuleError as broken:
             text = broken.description.replace("server ", "node ")
             text = text.replace(f"it to node {step.node} ", "it to itself ")
@@ -584,6 +586,17 @@ def _position(body: _Body, which: str) -> tuple[int | None, int | None]:
     if index == 0:
         return 0, 0
     return (None, None) if index is None or term is None else (index, term)
+
+
+def _check_commit_index(step: Step) -> None:
+    """Raises if a node that reports its commit index lowers it."""
+    commit = step.answer.get("commit_index")
+    before = step.before.answer.get("commit_index") if step.before else None
+    if commit is None or before is None or commit >= before:
+        return
+    # Taken literally, step 5 of AppendEntries in Figure 2 lowers it if the message ends early.
+    if (_whole(step.request.get("message", {}), "leader_commit") or 0) <= before:
+        rules.check_commit(commit, before, None)
 
 
 def _key(sender: str, receiver: str, body: _Body) -> Hashable:

@@ -152,6 +152,8 @@ BROKEN: dict[str, tuple[str, Story]] = {
     "a follower commits early": ("commit_follows_leader", lambda r: (
         r.says(1, third := append(1, (2, 1), (1, 9))), r.replies(2, 1, third, commit_index=3))),
     "a commit beyond the log": ("commit_within_log", lambda r: r.says(3, commit_index=1)),
+    "the commit index falls": ("commit_never_decreases", lambda r: (
+        r.says(1, commit_index=2), r.says(1, commit_index=1))),
     "a wrong value": ("state_machine_safety", lambda r: r.applies(2, (1, 8))),
     "a gap": ("applied_in_order", lambda r: r.applies(1, (2, 8))),
     "an entry is applied twice": ("applied_in_order", lambda r: r.applies(1, (1, 7), (1, 7))),
@@ -190,6 +192,9 @@ ALLOWED: dict[str, Story] = {
         r.says(2, ask(2, 2, 1), role="candidate"), r.replies(3, 2, ask(2, 2, 1), term=0)),
     "a late request of the winner is granted": lambda r: (
         r.replies(2, 1, ask(1)), r.replies(3, 1, BOTH), r.replies(3, 1, ask(1))),
+    "step 5 of Figure 2 lowers the commit index": lambda r: (
+        r.says(1, one := append(1, (2, 1), commit=1)), r.replies(2, 1, one, commit_index=1),
+        r.says(1, early := append(1, (0, 0), commit=2)), r.replies(2, 1, early, commit_index=0)),
     "terms are skipped": lambda r: r.elects(2, 3, ask(10, 2, 1)),
 }  # fmt: skip
 
