@@ -350,7 +350,7 @@ def test_unknown_arguments_print_the_usage_and_exit_with_2(arguments: list[str])
 def test_the_help_lists_every_command_and_each_command_has_an_example() -> None:
     headings = re.findall(r"^(\w[\w ]*):$", call("--help").stdout, re.M)
     assert headings == [*COMMANDS, "Options"]
-    listed = re.findall(r"^  ([a-z]+)  +\w", call("--help").stdout, re.M)
+    listed = re.findall(r"^  ([a-z][a-z-]*)  +\w", call("--help").stdout, re.M)
     assert listed == [name for commands in COMMANDS.values() for name in commands]
     assert listed[0] == "demo"
     studies = [f"study {name}" for name in ("fig16", "detectors", "matrix", "calibrate")]
