@@ -98,6 +98,13 @@ def test_a_scipy_function_can_be_pickled_after_the_import() -> None:
     )
 
 
+def test_asking_for_a_missing_name_imports_nothing() -> None:
+    assert not run(
+        "import json, sys, electionlab; before = set(sys.modules); hasattr(electionlab, 'erf');"
+        "print(json.dumps(sorted(set(sys.modules) - before)))"
+    )
+
+
 def test_properties_return_the_built_in_types() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_until_leader()

@@ -8,7 +8,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 # Each key lists words that a user may try, and its value lists our names for them. A name is
@@ -154,6 +154,22 @@ def _is_submodule(module: str, name: str) -> bool:
     return is_package and name.isidentifier() and bool(importlib.util.find_spec(f"{module}.{name}"))
 
 
+class _LazyMessage:
+    """An error's message that is written only if somebody reads it."""
+
+    def __init__(self, write: Callable[[], str]) -> None:
+        self._write = write
+
+    def __str__(self) -> str:
+        return self._write()
+
+    def __repr__(self) -> str:
+        return repr(str(self))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return str, (str(self),)
+
+
 def suggest_names(module: str, **elsewhere: str) -> None:
     """Makes an unknown attribute of a module suggest a public name of the whole package.
 
@@ -171,6 +187,11 @@ def suggest_names(module: str, **elsewhere: str) -> None:
         # ``from package import module`` asks for the attribute before it imports the module.
         if name.startswith("_") or _is_submodule(module, name):
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        # The suggestion imports much of the package. pickle asks every module for a name while it
+        # iterates over sys.modules, and would skip some if that changed meanwhile.
+        raise AttributeError(_LazyMessage(lambda: message(name)), name=name)
+
+    def message(name: str) -> str:
         start = "" if module == "electionlab" else "electionlab."
         paths = {
             each: f"{start}{home}.{each}"
@@ -179,6 +200,6 @@ def suggest_names(module: str, **elsewhere: str) -> None:
         }
         paths |= {each: start + each for each in dir(sys.modules["electionlab"])}
         own = dir(this) if load is not None else this.__all__
-        raise no_attribute(f"module {module!r}", name, own, paths | elsewhere)
+        return str(no_attribute(f"module {module!r}", name, own, paths | elsewhere))
 
     vars(this)["__getattr__"] = __getattr__
