@@ -22,6 +22,7 @@ from electionlab.cli.options import (
 )
 from electionlab.cli.output import (
     check_output_files,
+    echo,
     print_json,
     save_plot,
     write_file,
@@ -141,7 +142,7 @@ def check(
     )  # fmt: skip
     run = result.counterexample
     if run is None and (plot is not None or save is not None):
-        typer.echo("no run to draw or save, because no violation was found", err=True)
+        echo("no run to draw or save, because no violation was found", err=True)
     if run is not None and save is not None:
         write_file("save", save, run.save)
     if run is not None and plot is not None:
@@ -149,9 +150,9 @@ def check(
     if as_json:
         print_json(_document(result))
     else:
-        typer.echo(str(result))
+        echo(str(result))
         for found in result.counterexamples:
-            typer.echo(f"\n{found}")
+            echo(f"\n{found}")
     raise typer.Exit(1 if result.violated else 130 if result.by_signal else 0)
 
 

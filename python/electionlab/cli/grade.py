@@ -13,7 +13,7 @@ from electionlab.classroom.grading import GOALS, Grade, Task, tasks
 from electionlab.classroom.submissions import Grades, grades_frame, read_seeds
 from electionlab.classroom.submissions import grade as grade_submissions
 from electionlab.cli.options import AsJson, CsvFile
-from electionlab.cli.output import check_output_files, print_json, write_file, write_table
+from electionlab.cli.output import check_output_files, echo, print_json, write_file, write_table
 
 
 def grade(
@@ -106,7 +106,7 @@ def _write_page(page: Path, task: Task, seeds: Path | None, as_json: bool) -> No
         print_json({"links": links})
         return
     for name, link in links.items():
-        typer.echo(f"{shown(name)}\t{link}")
+        echo(f"{shown(name)}\t{link}")
 
 
 def _fields(item: Grade) -> dict[str, Any]:
@@ -122,23 +122,23 @@ def _fields(item: Grade) -> dict[str, Any]:
 
 
 def _print(task: Task, grades: Grades, quiet: bool) -> None:
-    typer.echo(f"{task.name}: {task.title}\n")
+    echo(f"{task.name}: {task.title}\n")
     if not quiet:
         for item in grades:
-            typer.echo(f"{item}\n")
+            echo(f"{item}\n")
     width = max(len(item.who) for item in grades)
     for item in grades:
         missing = ", ".join(c.name for c in item.criteria if not c.met)
         note = f"  missing: {missing}" if missing else ""
         note += f"  hint: {item.hint}" if item.hint and quiet else ""
         verdict = "passed" if item.passed else "not passed"
-        typer.echo(f"{item.who:<{width}}  {verdict:<10}  {item.points:4.0%}{note}")
+        echo(f"{item.who:<{width}}  {verdict:<10}  {item.points:4.0%}{note}")
     passed = sum(item.passed for item in grades)
-    typer.echo(f"{passed} of {len(grades)} passed")
+    echo(f"{passed} of {len(grades)} passed")
     for name in grades.left_out:
-        typer.echo(f"left out: {name}")
+        echo(f"left out: {name}")
     for name in grades.nothing_from:
-        typer.echo(f"submitted nothing: {name}")
+        echo(f"submitted nothing: {name}")
 
 
 def _list_tasks(as_json: bool) -> None:
@@ -150,10 +150,10 @@ def _list_tasks(as_json: bool) -> None:
             }
         )
         return
-    typer.echo("Tasks")
+    echo("Tasks")
     for item in tasks.values():
-        typer.echo(f"  {item.name:<16}{item.title}")
-    typer.echo("Goals that your own tasks can use")
+        echo(f"  {item.name:<16}{item.title}")
+    echo("Goals that your own tasks can use")
     for name, goal in GOALS.items():
         bounds = f" ({', '.join(goal['bounds'])})" if goal["bounds"] else ""
-        typer.echo(f"  {name:<22}{goal['text']}{bounds}")
+        echo(f"  {name:<22}{goal['text']}{bounds}")

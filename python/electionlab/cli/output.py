@@ -46,6 +46,16 @@ def discard_stdout() -> None:
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
+def echo(text: str, *, err: bool = False) -> None:
+    """Prints a line. After a closed pipe, the command goes on, so that its exit code is right."""
+    try:
+        typer.echo(text, err=err)
+    except OSError as error:
+        if err or not system.is_closed_pipe(error):
+            raise
+        discard_stdout()
+
+
 def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
     """Wraps a command, so that a usage error prints one line on stderr and exits with code 2."""
 
@@ -90,13 +100,13 @@ def print_json(value: Any) -> None:
     text = json.dumps(_json_safe(value), indent=2, ensure_ascii=False, allow_nan=False)
     if not text.replace("\n", "").isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
-    typer.echo(text)
+    echo(text)
 
 
 def print_lines(text: str, *, err: bool = False) -> None:
     """Prints untrusted text, with terminal control characters escaped."""
     for line in text.removesuffix("\n").split("\n"):
-        typer.echo("\t".join(shown(part, len(part)) for part in line.split("\t")), err=err)
+        echo("\t".join(shown(part, len(part)) for part in line.split("\t")), err=err)
 
 
 def check_output_files(*, plot: Path | None = None, **others: Path | None) -> None:

@@ -14,7 +14,7 @@ from electionlab.cli.options import (
     Threads,
     options_from,
 )
-from electionlab.cli.output import print_json
+from electionlab.cli.output import echo, print_json
 from electionlab.studies.soak_testing import run as soaking
 from electionlab.studies.soak_testing.configurations import soak_configurations
 
@@ -54,9 +54,9 @@ def soak(
     def report(line: str, result: soaking.Soak) -> None:
         found[line] = result
         if not as_json:
-            typer.echo(f"{line}: {result}")
+            echo(f"{line}: {result}")
             for failure in result.failures:
-                typer.echo(failure.scenario)
+                echo(failure.scenario)
 
     soak_configurations(
         protocols or (), each=report, seed=seed, threads=threads, save=save,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import os
 import re
 import signal
 import subprocess
@@ -435,6 +436,17 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
     assert 0 < line["trials"] < 3_000_000
     with Path("trials.csv").open(encoding="utf-8") as file:
         assert sum(1 for _ in file) == line["trials"] + 1
+
+
+@pytest.mark.slow
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("command", ["conform", "test-raft"])
+def test_a_closed_pipe_does_not_turn_a_failure_into_a_pass(command: str) -> None:
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as closed:
+        words = [sys.executable, "-m", "electionlab", command, "--example"]
+        assert subprocess.call(words, stdout=closed, timeout=DEADLINE_S) == 1
 
 
 @pytest.mark.slow
