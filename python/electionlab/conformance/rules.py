@@ -110,6 +110,17 @@ def at(line: int) -> str:
     return f"at line {line}" if line else "at the start"
 
 
+class Wording(NamedTuple):
+    """The word for a server, and the function that gives the phrase for a line."""
+
+    server: str = "server"
+    at: Callable[[int], str] = at
+
+
+#: The wording for a record that the user has written.
+LINES = Wording()
+
+
 def listed(servers: Iterable[str]) -> str:
     """Writes a set of servers as {1, 2}."""
     return "{" + ", ".join(in_order(set(servers))) + "}"
@@ -120,18 +131,20 @@ def no_quorum(voters: Voters) -> str:
     return "which is not a quorum of " + " and of ".join(listed(half) for half in voters if half)
 
 
-def older_term(term: int, before: int, line: int) -> BrokenRuleError:
+def older_term(term: int, before: int, line: int, words: Wording = LINES) -> BrokenRuleError:
     """Returns the violation for a server whose term decreases."""
-    description = f"goes back to term {term}, but it was in term {before} {at(line)}"
+    description = f"goes back to term {term}, but it was in term {before} {words.at(line)}"
     return BrokenRuleError("term_never_decreases", description, line)
 
 
-def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
+def second_vote(
+    term: int, to: str, first: str, line: int, words: Wording = LINES
+) -> BrokenRuleError:
     """Returns the violation for a server that changes its vote within a term."""
-    description = f"grants its vote of term {term} to server {to}"
+    description = f"grants its vote of term {term} to {words.server} {to}"
     if to == NOBODY:
         description = f"shows no vote in term {term}"
-    description += f", but it had granted it to server {first} {at(line)}"
+    description += f", but it had granted it to {words.server} {first} {words.at(line)}"
     return BrokenRuleError("one_vote_per_term", description, line)
 
 
@@ -171,9 +184,11 @@ def false_message(m: Message, claim: str) -> BrokenRuleError:
     return BrokenRuleError("message_matches_state", description)
 
 
-def second_leader(term: int, first: str, line: int) -> BrokenRuleError:
+def second_leader(term: int, first: str, line: int, words: Wording = LINES) -> BrokenRuleError:
     """Returns the violation for a server that leads a term that already has a leader."""
-    description = f"leads term {term}, but server {first} led the same term {at(line)}"
+    description = (
+        f"leads term {term}, but {words.server} {first} led the same term {words.at(line)}"
+    )
     return BrokenRuleError("one_leader_per_epoch", description, line)
 
 
@@ -198,18 +213,26 @@ def dropped(index: int, committed: bool, line: int) -> BrokenRuleError:
     return BrokenRuleError(rule, description, line)
 
 
-def stale_term(sender: str, term: int, own: int, line: int = 0) -> BrokenRuleError:
+def stale_term(
+    sender: str, term: int, own: int, line: int = 0, words: Wording = LINES
+) -> BrokenRuleError:
     """Returns the violation for a server that accepts a request from an older term."""
     description = (
-        f"accepts a request of term {term} from server {sender}, although it is in term {own}"
+        f"accepts a request of term {term} from {words.server} {sender}, although it is in term "
+        f"{own}"
     )
     return BrokenRuleError("stale_term_rejected", description, line)
 
 
-def incomplete_leader(term: int, index: int, commit: RaftEvent) -> BrokenRuleError:
+def incomplete_leader(
+    term: int, index: int, commit: RaftEvent, words: Wording = LINES
+) -> BrokenRuleError:
     """Returns the violation for a leader that lacks a committed entry."""
-    description = f"leads term {term} without entry {index}, which server {commit.server} committed"
-    return BrokenRuleError("leader_completeness", f"{description} {at(commit.line)}", commit.line)
+    description = (
+        f"leads term {term} without entry {index}, which {words.server} {commit.server} committed "
+        f"{words.at(commit.line)}"
+    )
+    return BrokenRuleError("leader_completeness", description, commit.line)
 
 
 def check_commit(commit: int, before: int, last: int | None) -> None:

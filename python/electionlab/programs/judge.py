@@ -14,13 +14,13 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple
 
 from electionlab.conformance import rules
 from electionlab.conformance.complete.replay import Replay, Request, Server
 from electionlab.conformance.record import NOBODY, Disk, Log, Message, RaftEvent, Record
-from electionlab.conformance.rules import BrokenRuleError, at
+from electionlab.conformance.rules import BrokenRuleError
 from electionlab.programs.steps import History, Step
 
 _VOTE_RULES = ("one_vote_per_term", "leader_has_quorum", "vote_for_up_to_date_log")
@@ -105,15 +105,20 @@ class _Node:
 class Judge(Replay):
     """Checks the steps of one run, in their order.
 
+    Args:
+        nodes: The size of the cluster.
+        at: Returns the phrase with which a description refers to an earlier line.
+
     Attributes:
         gaps: The rules that can no longer be checked in this run, each with the reason.
     """
 
-    def __init__(self, nodes: int) -> None:
+    def __init__(self, nodes: int, at: Callable[[int], str] = rules.at) -> None:
         names = [str(node) for node in range(1, nodes + 1)]
         disks = dict.fromkeys(names, Disk())
         record = Record("program", [], names, voters=(tuple(names), ()), disks=disks)
-        super().__init__(record, lenient=False)
+        super().__init__(record, lenient=False, words=rules.Wording("node", at))
+        self._at = at
         # It is safe to skip terms, and to start in any term.
         self._highest_term = 2**64
         self._nodes = {int(name): _Node(server) for name, server in self._servers.items()}
@@ -150,10 +155,9 @@ class Judge(Replay):
             self._step(n, step.request, answer)
             _check_commit_index(step)
         except BrokenRuleError as broken:
-            text = broken.description.replace("server ", "node ")
-            text = text.replace(f"it to node {step.node} ", "it to itself ")
+            text = broken.description
             if 0 < broken.earlier < n.started < self._line and broken.rule in _STORED_RULES:
-                text += f" (it restarted {at(n.started)})"
+                text += f" (it restarted {self._at(n.started)})"
             error = BrokenRuleError(broken.rule, text, broken.earlier)
             raise error.by(n.server.name, self._line) from None
 
@@ -214,7 +218,7 @@ class Judge(Replay):
         if term < promised:
             description = (
                 f"restarts in term {term}, but it had to store term {promised} before its "
-                f"message {at(line)}"
+                f"message {self._at(line)}"
             )
             raise BrokenRuleError("term_never_decreases", description, line)
         if term != s.term:
@@ -249,7 +253,7 @@ class Judge(Replay):
             line = s.votes[s.term]
             description = (
                 f"runs for election in term {s.term}, but it had granted its vote of that term to "
-                f"node {s.vote} {at(line)}"
+                f"node {s.vote} {self._at(line)}"
             )
             raise BrokenRuleError("one_vote_per_term", description, line)
         if s.vote == NOBODY:
@@ -298,13 +302,18 @@ class Judge(Replay):
         try:
             self._grant(s, self._event(n), to)
         except BrokenRuleError as broken:
+            if broken.rule == "one_vote_per_term" and s.vote == s.name:
+                broken.description = (
+                    f"grants its vote of term {s.term} to node {to}, but it had granted it to "
+                    f"itself {self._at(broken.earlier)}"
+                )
             if broken.rule != "vote_for_up_to_date_log":
                 raise
             # The node may have compared the logs wrongly, or may have dropped the entry.
             ends = f"ends with entry {last} of term {last_term}" if last else "is empty"
             description = (
                 f"votes for node {to}, whose log {ends}, although it had entry {n.sure} of term "
-                f"{s.log.term_at(n.sure)} {at(n.sure_line)}"
+                f"{s.log.term_at(n.sure)} {self._at(n.sure_line)}"
             )
             raise BrokenRuleError(broken.rule, description, n.sure_line) from None
         s.log, s.request = longest, None
@@ -342,7 +351,7 @@ class Judge(Replay):
             if not self._says_yes(reply):
                 continue
             if body["term"] < s.term:
-                raise rules.stale_term(sender, body["term"], s.term, s.term_line)
+                raise rules.stale_term(sender, body["term"], s.term, s.term_line, self._words)
             if body["term"] > s.term:
                 description = (
                     f"accepts {_a(kind)} of term {body['term']}, but stays in term {s.term}"
@@ -432,7 +441,7 @@ class Judge(Replay):
                 if first != value and self._differ(first, value):
                     description = (
                         f"sends {_text(value)} as entry {index} of term {entry['term']}, but that "
-                        f"entry was {_text(first)} {at(line)}"
+                        f"entry was {_text(first)} {self._at(line)}"
                     )
                     raise BrokenRuleError("log_matching", description, line)
         self._claim(n, self._led[term], _whole(body, "leader_commit") or 0)
@@ -460,8 +469,8 @@ class Judge(Replay):
             if s.role != "leader" and last < s.commit:
                 rule = "no_committed_entry_lost"
             description = (
-                f"{says} at index {last}, but it had entry {n.sure} {at(n.sure_line)}, and no "
-                "leader's entry has conflicted with it"
+                f"{says} at index {last}, but it had entry {n.sure} {self._at(n.sure_line)}, and "
+                "no leader's entry has conflicted with it"
             )
             raise BrokenRuleError(rule, description, n.sure_line)
         if last > s.log.last:
@@ -546,7 +555,7 @@ class Judge(Replay):
         if self._differ(first, value):
             description = (
                 f"applies {_text(value)} at index {index}, but node {name} applied {_text(first)} "
-                f"there {at(line)}"
+                f"there {self._at(line)}"
             )
             raise BrokenRuleError("state_machine_safety", description, line)
         self._claim(n, s.log, index)

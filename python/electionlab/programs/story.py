@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import bisect
 import json
-import re
 from collections.abc import Iterator
 from typing import Any
 
 from electionlab._util.untrusted import shown
+from electionlab.conformance.rules import BrokenRuleError
+from electionlab.programs.judge import Judge
 from electionlab.programs.steps import History, Step
 
 #: How many receivers, entries or values a sentence lists.
@@ -27,7 +28,7 @@ class Story:
     def __init__(self, history: History | None) -> None:
         self.sentences: list[str] = []
         self.lines: list[int] = []
-        steps = history.steps() if history else []
+        steps = self._steps = history.steps() if history else []
         broken = history.broken if history else None
         started = set()
         for line, step in enumerate(steps, 1):
@@ -40,16 +41,20 @@ class Story:
                 self.lines.append(line)
             started.add(step.node)
 
-    def reworded(self, text: str) -> str:
-        """Replaces the judge's lines with the steps of this story."""
+    def at(self, line: int) -> str:
+        """Returns the phrase for the step of this story that contains one of the judge's lines."""
+        number = bisect.bisect_right(self.lines, line)
+        return f"in step {number}" if number else "at the start"
 
-        def step(match: re.Match[str]) -> str:
-            number = bisect.bisect_right(self.lines, int(match[2]))
-            if not number:
-                return "at the start" if match[1] else "the start"
-            return f"in step {number}" if match[1] else f"step {number}"
-
-        return re.sub(r"\b(at )?line (\d+)", step, text)
+    def violation(self) -> str:
+        """Judges the run again, so that its violation is described by the steps of this story."""
+        judge = Judge(self._steps[0].request["nodes"], self.at)
+        try:
+            for step in self._steps:
+                judge.add(step)
+        except BrokenRuleError as broken:
+            return f"{self.at(broken.line)}, node {broken.server} {broken.description}"
+        raise AssertionError("the run breaks no rule")
 
 
 def is_idle(step: Step) -> bool:

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from electionlab.conformance.rules import BrokenRuleError
+from electionlab.programs import story
 from electionlab.programs.judge import CHECKED, Judge, unchecked
 from electionlab.programs.steps import History, Step
 
@@ -201,14 +202,22 @@ ALLOWED: dict[str, Story] = {
 
 @pytest.mark.parametrize("name", BROKEN)
 def test_a_violation_is_found_in_its_step(run: Run, name: str) -> None:
-    rule, story = BROKEN[name]
+    rule, play = BROKEN[name]
     with pytest.raises(BrokenRuleError) as caught:
-        story(run)
+        play(run)
     broken = caught.value
     print(broken.description)
     assert broken.rule == rule
     assert rule in CHECKED
     assert (broken.server, broken.line) == (str(run.history.step.node), run.history.length)
+    # A user of test-raft sees steps and nodes, but not the lines and servers of a record.
+    assert not {"line", "server"} & set(story.Story(run.history).violation().split())
+
+
+def test_a_violation_quotes_the_programs_own_text_unchanged(run: Run) -> None:
+    with pytest.raises(BrokenRuleError):
+        run.applies(2, (1, "server at line 3"))
+    assert "server at line 3" in story.Story(run.history).violation()
 
 
 @pytest.mark.parametrize("name", ALLOWED)

@@ -93,13 +93,14 @@ class Replay:
     Args:
         record: The record that the events come from.
         lenient: Whether a reply may have arrived, or been repeated, without a line that says so.
+        words: The wording for the rules that a complete record of a program can break too.
 
     Attributes:
         excused: The violations that lenient mode ignored, because a missing line may explain them.
     """
 
-    def __init__(self, record: Record, lenient: bool) -> None:
-        self._record, self._lenient = record, lenient
+    def __init__(self, record: Record, lenient: bool, words: rules.Wording = rules.LINES) -> None:
+        self._record, self._lenient, self._words = record, lenient, words
         self.excused: list[BrokenRuleError] = []
         self._quorums = spec.Quorums.of(record)
         self._servers: dict[str, Server] = {}
@@ -166,7 +167,7 @@ class Replay:
 
     def _new_term(self, s: Server, e: RaftEvent, term: int) -> None:
         if not spec.adopts(s.term, term):
-            raise rules.older_term(term, s.term, s.term_line)
+            raise rules.older_term(term, s.term, s.term_line, self._words)
         if s.role == e.role == "leader" and not spec.keeps_leading(s.term, term):
             description = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
@@ -194,9 +195,9 @@ class Replay:
         if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
             asked = None
         if asked and not spec.adopts(s.term, asked.message.term):
-            raise rules.stale_term(to, asked.message.term, s.term, asked.line)
+            raise rules.stale_term(to, asked.message.term, s.term, asked.line, self._words)
         if not spec.grants_after(s.vote, to):
-            raise rules.second_vote(s.term, to, s.vote, s.votes.get(s.term, 0))
+            raise rules.second_vote(s.term, to, s.vote, s.votes.get(s.term, 0), self._words)
         if asked is None:
             if to == s.name:
                 return
@@ -222,13 +223,13 @@ class Replay:
     def _win(self, s: Server, e: RaftEvent) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
         if not spec.may_share_term(first, s.name):
-            raise rules.second_leader(s.term, first, line)
+            raise rules.second_leader(s.term, first, line, self._words)
         if not spec.becomes(s.role, "leader"):
             raise rules.same_term("leader", s.term, s.role, s.term_line)
         self._needs_quorum(s, e, lambda: self._count_votes(s))
         for term, log, commit in reversed(self._commits):
             if not spec.may_lead(term, s.term, s.log.agrees(log, log.last)):
-                raise rules.incomplete_leader(s.term, log.last, commit)
+                raise rules.incomplete_leader(s.term, log.last, commit, self._words)
             if term < s.term:
                 break
         s.led, s.first_own, s.change, s.matched = s.term, s.log.last + 1, 0, {}
@@ -287,7 +288,7 @@ class Replay:
             return None
         m, line, leaders, own, _ = s.request
         if not spec.adopts(s.term, m.term):
-            raise rules.stale_term(m.sender, m.term, s.term, line)
+            raise rules.stale_term(m.sender, m.term, s.term, line, self._words)
         result = spec.appends(own, leaders, m)
         previous = m.at or 0
         if result is None:
@@ -333,10 +334,11 @@ class Replay:
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
         if not spec.may_both_commit(own.agrees(log, index)):
-            description = f"commits a different entry {index} than server {earlier.server} did"
-            raise BrokenRuleError(
-                "state_machine_safety", f"{description} {at(earlier.line)}", earlier.line
+            description = (
+                f"commits a different entry {index} than {self._words.server} {earlier.server} did "
+                f"{self._words.at(earlier.line)}"
             )
+            raise BrokenRuleError("state_machine_safety", description, earlier.line)
         if commit > log.last:
             self._commits.append((s.term, own.prefix(commit), e))
 
