@@ -8,7 +8,7 @@ import os
 import random
 import threading
 import weakref
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
@@ -123,6 +123,8 @@ class Program(UserProtocol):
         self._lock = threading.Lock()
         #: Whether the schedules of a test may restart a node.
         self.may_restart = True
+        #: The cluster that a schedule has made last, for as long as it is in use.
+        self.playing: Callable[[], Any] = lambda: None
         self._judge = Judge(self.nodes)
         #: The history that the judge has read.
         self._judged: History | None = None

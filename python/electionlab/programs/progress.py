@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import random
+import weakref
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -106,6 +107,7 @@ class _Run:
             seed=seed,
             record=record,
         )
+        program.playing = weakref.ref(self.cluster)
         self.lines: list[str] = []
         self.proposed = 0
         #: The highest term of a leader at which a fault was aimed.

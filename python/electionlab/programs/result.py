@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import dataclasses
 import os
 import textwrap
@@ -10,7 +11,7 @@ from typing import Any, Literal
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
 from electionlab.cluster.cluster import Cluster
-from electionlab.programs.shrinking import histories
+from electionlab.programs import progress
 from electionlab.programs.story import Story
 
 #: How the title of a result's page begins.
@@ -46,7 +47,8 @@ class RaftTest:
         unchecked: The rules that could not be checked, each with the reason.
         notes: What the adapter did, and what was left out.
         warnings: What was odd but broke no rule.
-        cluster: The failing run as a recorded cluster, or None.
+        cluster: The failing run as a recorded cluster, or None. If the program failed to answer,
+            the run ends before that request.
     """
 
     verdict: Literal["passed", "failed", "unknown"]
@@ -133,7 +135,7 @@ class RaftTest:
         printer.text(str(self))
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
-        """Writes the failing run as a debugger page, which opens at the violation.
+        """Writes the failing run as a debugger page, which opens at its end.
 
         Raises:
             ValueError: There is no failing run.
@@ -141,13 +143,17 @@ class RaftTest:
         """
         if self.cluster is None:
             raise ValueError(f"path={path!r}: there is no failing run to write")
-        history = self.cluster.history
         bookmarks = {}
-        if history and history.broken:
-            story, lengths = Story(history), [h.length if h else 0 for h in histories(self.cluster)]
+        if self.rule not in progress.RULES:
+            story, past = Story(self.cluster.history), self.cluster.fork()
+
+            def length_at(event: int) -> int:
+                past.seek(event)
+                return past.history.length if past.history else 0
+
             numbered = list(enumerate(zip(story.sentences, story.lines, strict=True), 1))
             for number, (sentence, line) in numbered[-_SHOWN_STEPS:]:
-                event = next(event for event, length in enumerate(lengths) if length >= line)
+                event = bisect.bisect_left(range(self.cluster.event_count), line, key=length_at)
                 bookmarks[f"Step {number}: {sentence}."] = event
         bookmarks[shown(_headline(self.sentence), 400)] = self.cluster.event_count
         title = f"{PAGE_TITLE}{self.rule}"

@@ -7,6 +7,7 @@ messages in any order or never.
 from __future__ import annotations
 
 import random
+import weakref
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
@@ -88,6 +89,7 @@ class Script:
             seed=seed,
             record=record,
         )
+        program.playing = weakref.ref(self.cluster)
         self.step_ms, self.may_restart = step_ms, program.may_restart
         self.nodes = list(range(1, program.nodes + 1))
         self.random = random.Random(seed)

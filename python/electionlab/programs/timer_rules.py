@@ -69,7 +69,8 @@ def timeouts(program: Program) -> Timeouts:
         samples: list[float] = []
         # The seeds are fixed, so that a run does not depend on which runs came before it.
         for seed in range(-(-6 // (program.nodes - 1))):
-            script = Script(program, seed, record=False, step_ms=0)
+            # It is recorded, because no schedule could replay it if the program misbehaves here.
+            script = Script(program, seed, record=True, step_ms=0)
             leader, *followers = script.nodes
             # Other runs report what goes wrong here. Without a leader, the first timeout serves.
             with contextlib.suppress(MissedError, ViolationError):

@@ -19,6 +19,7 @@ from electionlab.cli import app
 from electionlab.programs import EXAMPLE, progress, shrinking
 from electionlab.programs.judge import CHECKED
 from electionlab.programs.statements import STATEMENTS
+from electionlab.programs.story import Story
 
 pytestmark = [pytest.mark.needs("posix"), pytest.mark.slow]
 
@@ -43,6 +44,11 @@ def command(*words: str) -> tuple[int, dict[str, Any]]:
     return done.exit_code, json.loads(done.stdout)
 
 
+def head_of(page: str) -> Any:
+    packed = re.search(r'data-title="[^"]*">([^<]*)', Path(page).read_text("utf-8"))[1]
+    return json.loads(gzip.decompress(base64.b64decode(packed)).partition(b"\n")[0])
+
+
 def test_every_rule_has_a_statement() -> None:
     assert set(CHECKED) <= set(STATEMENTS)
 
@@ -63,8 +69,7 @@ def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> Non
     assert (code, again["steps"], sum(again["runs"].values())) == (1, found["steps"], 1)
     assert found["html"] == again["html"] == "test-raft-2.html"
     assert Path("test-raft.html").read_text() == "mine"
-    packed = re.search(r'data-title="[^"]*">([^<]*)', Path(found["html"]).read_text("utf-8"))[1]
-    head = json.loads(gzip.decompress(base64.b64decode(packed)).partition(b"\n")[0])
+    head = head_of(found["html"])
     assert head["opens_at"] == head["events"] == head["bookmarks"][-1]["event"]
 
 
@@ -167,10 +172,16 @@ def test_a_crash_is_shrunk_and_shows_the_standard_error() -> None:
     assert "ZeroDivisionError" in result.output
 
 
-def test_a_wrong_answer_fails_and_shows_the_steps_before_it() -> None:
-    result = el.test_raft(changed_example("self.votes.add(sender)", 'self.role = "king"'))
+# The first run of bare-majority measures the timeouts, which late-votes does not need.
+@pytest.mark.parametrize("schedule", ["bare-majority", "late-votes"])
+def test_a_wrong_answer_fails_and_shows_the_run_before_it(schedule: str) -> None:
+    wrong = 'self.role = "king"; open("asked", "a", buffering=1).write("once\\n")'
+    result = el.test_raft(changed_example("self.votes.add(sender)", wrong), schedule=schedule)
     assert (result.verdict, result.rule) == ("failed", "line_protocol")
-    assert result.steps
+    assert list(result.steps) == Story(result.cluster.history).sentences != []
+    result.to_html("page.html")
+    assert len(head_of("page.html")["bookmarks"]) == len(result.steps) + 1
+    assert Path("asked").read_text() == "once\n"
 
 
 def test_the_skeleton_elects_nobody_and_is_never_overwritten() -> None:
