@@ -17,6 +17,7 @@ import os
 import runpy
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +37,9 @@ ETCD_BUGS = [
     for bug in conformance.BUGS
     if bug not in ("joint commit by the new voters", "overlapping changes")
 ]
+#: These do harm only if a follower accepts an append and still has stale entries after it. Without
+#: pre-votes, etcd's leader sends no such append; docs/validation/test_raft.md says why.
+NEED_PRE_VOTE = ("whole log acknowledged", "commit beyond the new entries")
 SEED = int(os.environ.get("SEED", "0"))
 
 
@@ -50,13 +54,13 @@ def _etcd_node() -> Path:
         return conformance.with_bugs(Path(__file__).with_name("etcd_raft_node"), Path(folder))
 
 
-def etcd_raft(name: str = "") -> list[str]:
-    """Returns the command of etcd's library, with a bug or as the variant "pre-vote"."""
-    if name not in ("", "pre-vote", *ETCD_BUGS):
-        raise ValueError(f"name={name!r}: must be 'pre-vote' or one of {ETCD_BUGS}")
-    if name in ETCD_BUGS:
-        return ["env", f"BUG={name}", str(_etcd_node())]
-    return [str(_etcd_node()), name]
+def etcd_raft(variant: str = "", bug: str = "") -> list[str]:
+    """Returns the command of etcd's library. The variant "pre-vote" also turns on CheckQuorum."""
+    if variant not in ("", "pre-vote"):
+        raise ValueError(f"variant={variant!r}: must be '' or 'pre-vote'")
+    if bug not in ("", *ETCD_BUGS):
+        raise ValueError(f"bug={bug!r}: must be one of {ETCD_BUGS}")
+    return ["env", f"BUG={bug}", str(_etcd_node()), variant]
 
 
 def timed(program: Any, **options: Any) -> tuple[RaftTest, float, float]:
@@ -76,18 +80,29 @@ def _head(*titles: str) -> None:
     _row(*["---"] * len(titles))
 
 
-def findings(programs: dict[str, Any]) -> int:
-    """Tests each program with the default settings, and returns how many failed."""
+def findings(programs: dict[str, Any]) -> set[str]:
+    """Tests each program with the default settings, and returns the names of those that failed."""
     _head("program", "verdict", "rule", "schedule", "runs", "steps", "CPU seconds")
-    failed = 0
+    failed = set()
     for name, program in programs.items():
         result, seconds, _ = timed(program)
         rule = f"`{result.rule}`" if result.rule else result.sentence
         runs, steps = sum(result.runs.values()), len(result.steps) or ""
         _row(name, result.verdict, rule, result.schedule or "", runs, steps, f"{seconds:.1f}")
-        failed += result.verdict == "failed"
-    print(f"{failed} of {len(programs)} failed, with seed {SEED}")
+        if result.verdict == "failed":
+            failed.add(name)
+    print(f"{len(failed)} of {len(programs)} failed, with seed {SEED}")
     return failed
+
+
+def etcd(bugs: Sequence[str]) -> bool:
+    """Tests both variants, and returns whether exactly the bugs that can do harm were found."""
+    expected = True
+    for variant, harmless in ("", NEED_PRE_VOTE), ("pre-vote", ()):
+        print(f"\n{'With' if variant else 'Without'} PreVote and CheckQuorum:\n")
+        found = findings({bug: etcd_raft(variant, bug) for bug in bugs})
+        expected &= found == set(bugs) - set(harmless)
+    return expected
 
 
 def clean(runs: int, names: list[str]) -> bool:
@@ -123,8 +138,11 @@ def main(what: str, *names: str) -> bool:
                 course.build(Path(folder))
         findings({folder: folder for folder in names})
         return True
-    command, bugs = {"bugs": (python_raft, BUGS), "etcd": (etcd_raft, ETCD_BUGS)}[what]
-    return findings({bug: command(bug) for bug in names or bugs}) == len(names or bugs)
+    if what == "etcd":
+        return etcd(names or ETCD_BUGS)
+    if what == "bugs":
+        return findings({bug: python_raft(bug) for bug in names or BUGS}) == set(names or BUGS)
+    raise ValueError(f"what={what!r}: must be bugs, etcd, clean or solutions")
 
 
 if __name__ == "__main__":

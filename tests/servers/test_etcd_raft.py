@@ -7,6 +7,7 @@ import pytest
 from raft_programs import etcd_raft
 
 import electionlab as el
+from electionlab.programs.safety import SCHEDULES
 
 
 @pytest.mark.parametrize("variant", ["", "pre-vote"])
@@ -27,5 +28,20 @@ def test_the_library_passes(variant: str, schedule: str) -> None:
     ],
 )
 def test_a_planted_bug_breaks_the_same_rule_as_in_a_trace(bug: str, schedule: str) -> None:
-    result = el.test_raft(etcd_raft(bug), schedule=schedule, runs=1)
+    result = el.test_raft(etcd_raft(bug=bug), schedule=schedule, runs=1)
     assert result.rule == conformance.BUGS[bug][0], str(result)
+
+
+@pytest.mark.parametrize(
+    ("bug", "rule"),
+    [
+        ("", None),
+        ("whole log acknowledged", "log_matching"),
+        ("commit beyond the new entries", "state_machine_safety"),
+    ],
+)
+def test_a_follower_with_stale_entries_gets_a_matching_prefix(bug: str, rule: str | None) -> None:
+    with el.Program(etcd_raft("pre-vote", bug), 3) as program:
+        outcome = SCHEDULES["matching-prefix"].play(program, 0, False)
+    broken = outcome.cluster.history.broken
+    assert (outcome.missed, broken and broken.rule) == ("", rule)

@@ -276,6 +276,36 @@ def _divergent_logs(script: Script) -> None:
         _lead(script, a, [b, c])
 
 
+def _matching_prefix(script: Script) -> None:
+    """A follower gets entries that it has, and must not vouch for the stale ones after them.
+
+    A leader with good hints never goes back that far. But once it is elected again, it may take the
+    reply to an AppendEntries of its earlier term for a hint.
+    """
+    a, b, c = _cast(script)
+    _lead(script, a, [b, c])
+    for commits_first in script.random.sample([False, True], 2):
+        # The follower must not know that this entry is committed, or it may skip the message.
+        old = script.exchange(a, b, functools.partial(script.covers, value=script.propose(a)))
+        script.deliver(old, keep=True)
+        script.propose(a)
+        script.take()
+        script.elect(b, [c])
+        script.propose(b, 2)
+        script.take()
+        script.elect(a, [c])
+        # The follower learns the term, but lacks the leader's last entry and keeps its own.
+        script.deliver(script.heartbeat(a, b))
+        script.take(sender=b)
+        replies = script.hold(script.deliver(old))
+        if commits_first:
+            script.commit(a, [c])
+        script.take(receiver=b)
+        for reply in replies:
+            script.deliver(reply)
+        script.commit(a, [b, c])
+
+
 def _restart_after_append(script: Script) -> None:
     """The exhibit entries-not-persisted, for a follower and for a leader."""
     a, b, c = _cast(script)
@@ -401,6 +431,9 @@ SCHEDULES: dict[str, Schedule] = {
         "a leader is elected again after its entries were replaced", 5, _reply_of_an_old_term
     ),
     "divergent-logs": _directed("a heartbeat reaches a log that differs", 3, _divergent_logs),
+    "matching-prefix": _directed(
+        "a reply to an old term makes a leader back up too far", 3, _matching_prefix
+    ),
     "restart-after-append": _directed(
         "a node restarts just after a commit", 3, _restart_after_append
     )._replace(needs_restart=True),
