@@ -40,7 +40,7 @@ std::int64_t at_resource(const Story& s, const char* field) {
     return s.integer(s->actors(), std::string("disk.resource.") + field);
 }
 
-void check_that_work_is_done_once(const Story& s) {
+void check_jobs_are_done_once(const Story& s) {
     CHECK(at_resource(s, "stale") == 0);
     CHECK(at_resource(s, "repeated") == 0);
     CHECK(at_resource(s, "lower_tokens") == 0);
@@ -121,7 +121,7 @@ TEST_CASE("fencing: a paused leader's late write gets through without tokens and
         stale += at_resource(open, "stale");
         CHECK(open.violations() == 0);
         for (const char* fencing : {"token", "takeover"}) {
-            check_that_work_is_done_once(pause_the_leader("raft_with_workload", fencing, seed));
+            check_jobs_are_done_once(pause_the_leader("raft_with_workload", fencing, seed));
         }
     }
     if (seeds(60) == 60) {
@@ -140,7 +140,7 @@ TEST_CASE("fencing: views, epochs and lock numbers serve as tokens", "[resource]
         stale += at_resource(open, "stale");
         CHECK(open.violations() == 0);
         const Story fenced = pause_the_leader(protocol, "token", seed);
-        check_that_work_is_done_once(fenced);
+        check_jobs_are_done_once(fenced);
         CHECK(at_resource(fenced, "highest_token") == fenced.epoch(fenced.leader()));
         CHECK(at_resource(fenced, "takeovers") >= 2);
     }
@@ -158,18 +158,16 @@ TEST_CASE("fencing: YARN's breadcrumb fences a reachable old leader without the 
         CAPTURE(seed);
         const Story kafka = cut_off_from_the_service(Dict{}, "none", seed);
         kafka_stale += at_resource(kafka, "stale");
-        check_that_work_is_done_once(cut_off_from_the_service(Dict{}, "token", seed));
+        check_jobs_are_done_once(cut_off_from_the_service(Dict{}, "token", seed));
         const Story reached = cut_off_from_the_service(yarn, "none", seed);
-        check_that_work_is_done_once(reached);
+        check_jobs_are_done_once(reached);
         CHECK(at_resource(reached, "takeovers") >= 2);
         // A paused leader cannot answer Fence, so the new holder must give up or the resource must
         // compare tokens.
         asleep_stale +=
             at_resource(pause_the_leader("zk_lock_with_workload", "none", seed, yarn), "stale");
-        check_that_work_is_done_once(
-            pause_the_leader("zk_lock_with_workload", "none", seed, careful));
-        check_that_work_is_done_once(
-            pause_the_leader("zk_lock_with_workload", "token", seed, yarn));
+        check_jobs_are_done_once(pause_the_leader("zk_lock_with_workload", "none", seed, careful));
+        check_jobs_are_done_once(pause_the_leader("zk_lock_with_workload", "token", seed, yarn));
     }
     CHECK(kafka_stale > 0);
     if (seeds(25) == 25) {

@@ -2,7 +2,7 @@
 
 const NODE = { body: 32, votes: 37, timer: 39, outer: 46, reach: 50 };
 const WORDS = { font: 14, line: 1.2, widest: 132 };
-const MOST_WITH_WORDS = 15; // at more nodes, words would be too small to read
+const MAX_WITH_WORDS = 15; // at more nodes, words would be too small to read
 const RADIUS = 145, DRIFT = 9; // the sides of a partition drift apart by twice DRIFT
 
 const apart = (a, b) => Math.abs(a.x - b.x) >= a.rx + b.rx || Math.abs(a.y - b.y) >= a.ry + b.ry;
@@ -14,7 +14,7 @@ class Layout {
         Object.assign(this, { about, space });
         const services = about.actors - about.members;
         this.hasArc = services > 0 && !about.positions;
-        this.hasWords = about.members <= MOST_WITH_WORDS;
+        this.hasWords = about.members <= MAX_WITH_WORDS;
         this.isCircle = !services && !about.positions;
         this.places = this.hasArc ? this.arc() : about.places(RADIUS);
         this.boxes = [];

@@ -71,7 +71,7 @@ const drawValue = (name, text, attributes) => draw("text", attributes,
 // the lower edge.
 class ServiceBox {
     static HEAD = 30;
-    static MOST_ITEMS = 9;
+    static MAX_ITEMS = 9;
 
     static heightOf(values) {
         return values.reduce((sum, value) => sum + (value.items ? 72 : runsOut(value) ? 30 : 19),
@@ -131,7 +131,7 @@ class ServiceBox {
     // Draws a queue from left to right. An arrow leads from an item to the one that its node
     // watches.
     fillQueue({ name, items: all }, top) {
-        const { about, content } = this, items = all.slice(0, ServiceBox.MOST_ITEMS);
+        const { about, content } = this, items = all.slice(0, ServiceBox.MAX_ITEMS);
         const more = all.length - items.length, slots = items.length + (more > 0);
         const step = Math.min(104, (this.width - 12) / Math.max(slots, 1)), width = step - 8;
         const middle = (i) => step * (i - (slots - 1) / 2), bottom = top + 50;

@@ -86,7 +86,7 @@ class SavedPage {
 }
 
 // The engine needs about a second to animate 200 events with this many messages and timers pending.
-const MOST_ANIMATED = 400;
+const MAX_ANIMATED = 400;
 
 // A source whose run lives in the page. A subclass has `start()`, which sets `player`.
 class PageSource {
@@ -108,7 +108,7 @@ class PageSource {
 
     // Whether a state that the reader has brought about is too slow to animate.
     isCrowded(state) {
-        return (this.changed || !this.script) && pendingIn(state) > MOST_ANIMATED;
+        return (this.changed || !this.script) && pendingIn(state) > MAX_ANIMATED;
     }
 
     async ask(request) {

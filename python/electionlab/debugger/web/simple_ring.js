@@ -8,7 +8,7 @@ const NAME_LENGTH = 7;
 const STATUS = { down: "crashed", absent: "not started", paused: "frozen", leader: "leader",
     candidate: "candidate" };
 const BADGES = { down: CRASH_MARK, paused: "M22-31v14m9-14v14" };
-const MOST_SEATS = 15, MOST_LABELS = 40;
+const MAX_SEATS = 15, MAX_RING_LABELS = 40;
 
 class SimpleRing {
     // `view` owns the animation and handles clicks on nodes.
@@ -211,7 +211,7 @@ class SimpleRing {
         parts.name.setAttribute("y", 0.37 * this.nameSize - (epoch ? 7 : 0));
         parts.badge.setAttribute("d", BADGES[role] ?? "");
         clear(parts.seats,
-            ...(tally && tally.voters <= MOST_SEATS ? drawSeats(NODE.votes, tally) : []));
+            ...(tally && tally.voters <= MAX_SEATS ? drawSeats(NODE.votes, tally) : []));
         return this.drawWords(parts, this.layout.hasWords ? lines : [], place, words);
     }
 
@@ -314,7 +314,7 @@ class SimpleRing {
     // label covers another. The newest message comes first, because the sentence is about it.
     labelled(messages, places) {
         const loud = messages.filter(({ sign, label }) => label && !isRoutine(sign))
-            .sort((a, b) => b.sent - a.sent || a.number - b.number).slice(0, MOST_LABELS);
+            .sort((a, b) => b.sent - a.sent || a.number - b.number).slice(0, MAX_RING_LABELS);
         const square = (place, r) => ({ x: place.x, y: place.y, rx: r, ry: r }), open = [];
         const discs = places.slice(1, this.view.about.members + 1)
             .map((place) => square(place, NODE.body * this.scale));
