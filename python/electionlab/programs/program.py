@@ -189,7 +189,7 @@ class Program(UserProtocol):
             self._input(ctx, {"op": "propose", "now_ms": _now(ctx), "value": value})
             return
         memory = ctx.memory
-        end_ms = _now(ctx) + milliseconds("ms", command.ms)
+        end_ms = round(_now(ctx) + milliseconds("ms", command.ms), 3)
         while (due_ms := memory["wake_ms"]) is not None and due_ms <= end_ms:
             if self._wake(ctx).get("send"):
                 break

@@ -11,13 +11,14 @@ from typing import Any, Literal
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
 from electionlab.cluster.cluster import Cluster
-from electionlab.programs import progress
+from electionlab.programs import progress, timer_rules
 from electionlab.programs.story import Story
 
 #: How the title of a result's page begins.
 PAGE_TITLE = "test-raft: "
 #: How many steps are printed, and get a bookmark in the page.
 _SHOWN_STEPS = 60
+_OWN_CLOCKS = " Each Wait moves one node's own clock, so the time axis only orders the events."
 
 
 @explained
@@ -155,7 +156,9 @@ class RaftTest:
             for number, (sentence, line) in numbered[-_SHOWN_STEPS:]:
                 event = bisect.bisect_left(range(self.cluster.event_count), line, key=length_at)
                 bookmarks[f"Step {number}: {sentence}."] = event
-        bookmarks[shown(_headline(self.sentence), 400)] = self.cluster.event_count
+        caption = shown(_headline(self.sentence), 400)
+        caption += _OWN_CLOCKS if self.rule in timer_rules.RULES else ""
+        bookmarks[caption] = self.cluster.event_count
         title = f"{PAGE_TITLE}{self.rule}"
         self.cluster.trace.to_html(
             path, title=title, bookmarks=bookmarks, view="full", opens_at=self.cluster.event_count

@@ -186,6 +186,11 @@ def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
     return _replayed(shrinking.by_hand(cluster, record=True), trials.best), finished
 
 
+def without_leftovers(cluster: Cluster) -> Cluster:
+    """Returns the recorded run of a `Script` again, but drops the messages that never arrive."""
+    return _replayed(shrinking.by_hand(cluster, record=True), shrinking.steps_of(cluster))
+
+
 def _replayed(start: Cluster, moves: list[Move]) -> Cluster:
     """Replays the moves. It drops the messages that never arrive, which would fill the pictures."""
 

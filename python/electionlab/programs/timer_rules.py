@@ -8,6 +8,7 @@ all. A rule counts as broken only if several independent trials all agree.
 from __future__ import annotations
 
 import contextlib
+import math
 import weakref
 from collections.abc import Callable
 from typing import NamedTuple
@@ -24,6 +25,7 @@ from electionlab.programs.script import (
     ViolationError,
     scripted,
 )
+from electionlab.programs.shrinking import without_leftovers
 
 RULES = {
     "heartbeat_resets_timer": (
@@ -86,12 +88,17 @@ def timeouts(program: Program) -> Timeouts:
     return _measured[program]
 
 
+def _wait(script: Script, node: int, ms: float) -> list[Sent]:
+    """Waits for whole milliseconds, because the page of a failure shows the number."""
+    return script.wait(node, max(0, round(ms)))
+
+
 def _silence_ms(script: Script, node: int, ms: float = 3 * LONG_MS) -> float | None:
     """Returns after how long a node sends anything but a reply, or None if not within ``ms``."""
     began_ms = script.clock_ms(node)
-    sent = script.wait(node, ms)
+    sent = _wait(script, node, ms)
     while sent and all(message.kind.endswith("Reply") for message in sent):
-        sent = script.wait(node, max(0.0, began_ms + ms - script.clock_ms(node)))
+        sent = _wait(script, node, began_ms + ms - script.clock_ms(node))
     return script.clock_ms(node) - began_ms if sent else None
 
 
@@ -113,9 +120,8 @@ def _gap_ms(script: Script) -> float:
     """Returns an interval that is far below any election timeout, but at least one tick."""
     shortest_ms, longest_ms = _timeouts(script)
     tick_ms = script.cluster.node(1)["tick_ms"] or 0
-    # A little more than whole ticks keeps rounding errors from losing the tick.
     gap_ms = max(shortest_ms / 8, longest_ms / 40, tick_ms)
-    return (gap_ms // tick_ms + 1e-3) * tick_ms if tick_ms else gap_ms
+    return math.ceil(gap_ms // tick_ms * tick_ms if tick_ms else gap_ms)
 
 
 def _timeouts(script: Script) -> Timeouts:
@@ -311,7 +317,7 @@ def _split_vote(script: Script) -> Outcome | None:
     while (left_ms := began_ms + patience_ms - script.clock_ms(1)) > 0:
         script.settle([1, 2])
         script.take()
-        if not (sent := script.wait(1, left_ms)):
+        if not (sent := _wait(script, 1, left_ms)):
             break
         if script.term(1) > term or any(m.kind not in (*VOTING, *FROM_LEADER) for m in sent):
             return None
@@ -334,7 +340,7 @@ def _second_term(script: Script) -> Outcome | None:
     script.elect(2, [3, 1])
     script.settle(script.nodes)
     # The leader's loop gets time to notice that it has been deposed.
-    script.wait(1, _timeouts(script).shortest_ms / 2)
+    _wait(script, 1, _timeouts(script).shortest_ms / 2)
     script.elect(1, [3, 2])
     for _ in range(3):
         script.settle(script.nodes)
@@ -390,7 +396,7 @@ def _must_grant(
                 "gets no vote.",
             )
         script.depose(voter, [candidate])
-        script.wait(voter, _timeouts(script).longest_ms / 3)
+        _wait(script, voter, _timeouts(script).longest_ms / 3)
     raise MissedError("a node did not become a candidate of a new term")
 
 
@@ -440,8 +446,8 @@ def _schedule(
         for number in range(trials):
             outcome = play_trial(program, (seed * trials + number) % 2**63, record)
             if outcome.stall is None:
-                break
-        return outcome
+                return outcome
+        return outcome._replace(cluster=without_leftovers(outcome.cluster)) if record else outcome
 
     return Schedule(description, 3, 1, play, needs_log)
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from electionlab.checker.shrinking import steps_of
 from electionlab.programs import progress, timer_rules
 from electionlab.programs.program import Program
 
@@ -54,6 +55,18 @@ def test_a_mistake_breaks_its_rule(name, schedule, rule, impatient):
         stall = progress.SCHEDULES[schedule].play(program, 1, False).stall
     assert stall is not None
     assert stall.rule == rule
+
+
+def test_the_recorded_run_of_a_timer_rule_has_no_leftovers_and_waits_for_whole_milliseconds():
+    with raft("timer-reset-by-any-vote-request") as program:
+        found, recorded = (
+            progress.SCHEDULES["refused-votes"].play(program, 1, record) for record in (False, True)
+        )
+    assert recorded.cluster.history.steps() == found.cluster.history.steps()
+    in_flight = [event for event in recorded.cluster.pending if event.kind == "message"]
+    assert len(in_flight) == len(recorded.cluster.history.step.answer["send"])
+    waits = [step["fields"]["ms"] for step in steps_of(recorded.cluster) if "command" in step]
+    assert {ms % 1 for ms in waits} == {0}
 
 
 @pytest.mark.parametrize("name", ["election-only", "pre-vote", "Fixed", "Flag", "Sticky"])

@@ -45,7 +45,7 @@ class Diagram extends Pane {
             10 * (flights.find((flight) => flight > 0) ?? 0));
         if (!(ideal > 0) || (ideal < 10 * this.windowMs && ideal > this.windowMs / 4)) return;
         const power = 10 ** Math.floor(Math.log10(ideal));
-        this.windowMs = clip([5, 2, 1].find((k) => k * power <= ideal) * power, 20, 1e6);
+        this.windowMs = clip([5, 2, 1].find((k) => k * power <= ideal) * power, 10, 1e6);
     }
 
     zoom(factor) {
