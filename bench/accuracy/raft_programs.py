@@ -113,10 +113,12 @@ def clean(runs: int, names: list[str]) -> bool:
     passed = True
     for name in names or programs:
         command, variant = programs[name]
-        played = sum(name != "election-only" or not each.needs_log for each in SCHEDULES.values())
+        elects = name == "election-only"
+        played = sum(not elects or not each.needs_log for each in SCHEDULES.values())
         result, seconds, share = timed(
-            command(variant), runs=math.ceil(runs / played), time_limit_s=600 + runs
-        )
+            command(variant), election_only=elects, runs=math.ceil(runs / played),
+            time_limit_s=600 + runs,
+        )  # fmt: skip
         missed = sum(sum(reasons.values()) for reasons in result.missed.values())
         _row(
             name, result.verdict, sum(result.runs.values()), missed, len(result.warnings),

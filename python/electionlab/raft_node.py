@@ -42,7 +42,8 @@ class RaftNode:
         random: A `random.Random` with a seed from the run. Any other makes runs unrepeatable.
         role: "follower", "candidate" or "leader". Keep it up to date.
         term: The current term, at first 0. Keep it up to date.
-        election_only: Set it in your class to have only elections tested, and no log.
+        election_only: Set it in your class if it has no log. It can then pass only a test that
+            asks for elections alone.
         tick_ms: Set it in your class to check the timers at this interval instead of on time.
     """
 

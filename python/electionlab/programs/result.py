@@ -27,7 +27,7 @@ class RaftTest:
     """The result of `test_raft`. Print it to read the answer.
 
     Attributes:
-        verdict: "passed", "failed", or "unknown" if the test could not be completed.
+        verdict: "passed", "failed", or "unknown" if not all that you asked for could be tested.
         rule: The broken rule, or None; docs/reference/test_raft.md lists the rules.
         statement: That rule in one sentence, or "".
         paper: The section or figure of the extended Raft paper that has the rule, or "".
@@ -39,7 +39,8 @@ class RaftTest:
         seed: The seed of that run, or else of the test.
         repeat: A shell command that repeats that run, or else the test.
         repeatable: Whether the program gave the same answers twice, or None if that is not known.
-        election_only: Whether only elections were tested. The program itself may ask for that.
+        election_only: Whether only elections were tested. If only the program asked for that, it
+            has not passed.
         restarts: Whether the test could restart nodes. It is False if you asked for that, and for
             a course solution that persists nothing.
         runs: The number of completed runs of each schedule.
@@ -156,7 +157,7 @@ class RaftTest:
             for number, (sentence, line) in numbered[-_SHOWN_STEPS:]:
                 event = bisect.bisect_left(range(self.cluster.event_count), line, key=length_at)
                 bookmarks[f"Step {number}: {sentence}."] = event
-        caption = shown(_headline(self.sentence), 400)
+        caption = shown(_headline(self.sentence), 190)
         caption += _OWN_CLOCKS if self.rule in timer_rules.RULES else ""
         bookmarks[caption] = self.cluster.event_count
         title = f"{PAGE_TITLE}{self.rule}"

@@ -1,6 +1,6 @@
 """My Raft. The comments follow Figure 2 of "In Search of an Understandable Consensus Algorithm".
 
-Test it with: electionlab test-raft -- python my_node.py
+Test it with: electionlab test-raft --election-only my_node.py
 
 Every node knows self.node (its number), self.peers and self.majority. A handler can call:
 
@@ -13,8 +13,8 @@ Every node knows self.node (its number), self.peers and self.majority. A handler
 
 The fields of a message are attributes, such as message.term. Its entries are a list of dicts.
 
-Write the parts marked "Election" first. When they pass, set election_only to False, and write the
-parts marked "Log".
+Write the parts marked "Election" first. When they pass, write the parts marked "Log", and test
+without --election-only.
 """
 
 from electionlab.raft_node import RaftNode
@@ -25,8 +25,6 @@ HEARTBEAT_MS = 50
 
 class MyNode(RaftNode):
     """One server. Keep all of its state in attributes of self."""
-
-    election_only = True
 
     def on_start(self, stored):
         """Runs at the first start, when ``stored`` is empty, and after every crash."""

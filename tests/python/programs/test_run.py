@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.programs import EXAMPLE, progress, shrinking
+from electionlab.programs import EXAMPLE, course, progress, shrinking
 from electionlab.programs.judge import CHECKED
 from electionlab.programs.statements import STATEMENTS
 from electionlab.programs.story import Story
@@ -75,7 +75,7 @@ def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> Non
 
 def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
     # The example's bug shows only after a restart.
-    result = el.test_raft(EXAMPLE, runs=1, restarts=False)
+    result = el.test_raft(EXAMPLE, runs=1, election_only=True, restarts=False)
     assert result.totals["restarts"] == 0
     assert (result.restarts, result.missed) == (False, {})
     assert "voter-restarts" not in result.runs
@@ -100,10 +100,29 @@ def test_a_program_that_stores_nothing_is_told_how_to_test_the_rest() -> None:
     node = changed_example("self.persist(term=self.term)", "pass")
     assert "--no-restarts" in str(el.test_raft(node, **RESTART))
     assert "--no-restarts" not in str(el.test_raft(EXAMPLE, **RESTART))
-    code, found = command(node, "--no-restarts", "--schedule", "walk-3", "--runs", "1")
+    walk = "--schedule", "walk-3", "--runs", "1"
+    code, found = command(node, "--election-only", "--no-restarts", *walk)
     assert (code, found["restarts"], found["totals"]["restarts"]) == (0, False, 0)
     assert "--no-restarts" in found["repeat"]
     assert command(node, "--no-restarts", "--schedule", "voter-restarts")[0] == 2
+
+
+def test_a_program_cannot_pass_by_choosing_a_smaller_test(monkeypatch: pytest.MonkeyPatch) -> None:
+    built = course.Built([sys.executable, str(EXAMPLE)], {}, [], restarts=False)
+    monkeypatch.setattr(course, "build", lambda _: built)
+    both = {"--election-only", "--no-restarts"}
+    for given in ([], ["--election-only"], ["--no-restarts"], [*both]):
+        code, found = command(".", "--schedule", "late-votes", *given)
+        missing = both - set(given)
+        assert (code, found["runs"]) == (3 if missing else 0, {"late-votes": 1})
+        assert both & set(found["sentence"].split()) == missing
+        assert both & set(found["repeat"].split()) == set(given)
+
+
+def test_one_node_that_only_elects_is_enough_to_deny_a_pass() -> None:
+    node = changed_example("election_only = True", "election_only = property(lambda s: s.node > 1)")
+    result = el.test_raft(node, schedule="split-vote")
+    assert (result.verdict, result.election_only) == ("unknown", True)
 
 
 def test_replies_of_an_unknown_kind_neither_fail_nor_pass() -> None:
@@ -187,7 +206,7 @@ def test_a_wrong_answer_fails_and_shows_the_run_before_it(schedule: str) -> None
 def test_the_skeleton_elects_nobody_and_is_never_overwritten() -> None:
     assert CliRunner().invoke(app, ["test-raft", "--skeleton", "node.py"]).exit_code == 0
     assert command("--skeleton", "node.py")[0] == 2
-    code, found = command("node.py")
+    code, found = command("--election-only", "node.py")
     assert (code, found["rule"]) == (1, "majority_elects")
     assert Path(found["html"]).exists()
 
