@@ -499,11 +499,13 @@ def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
     return all(due_here.get(timer, math.inf) <= there.now for timer in late)
 
 
-def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> PendingEvent | None:
+def _in_flight(
+    cluster: Cluster, message: Mapping[str, Any], *, alike: bool, newest: bool
+) -> PendingEvent | None:
     """Returns the in-flight message that matches ``message``, or None if there is none.
 
     If nothing matches and ``alike`` is true, returns the most similar message of the same kind on
-    the same link instead, and the oldest one among equals.
+    the same link instead, and the oldest or ``newest`` one among equals.
     """
     found = [
         pending
@@ -524,7 +526,7 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
     def distance(pending: PendingEvent) -> tuple[int, int]:
         fields = pending.fields
         differs = sum(fields.get(name) != value for name, value in message["fields"].items())
-        return differs, pending.message
+        return differs, -pending.message if newest else pending.message
 
     return min(found, key=distance) if found and alike else None
 
@@ -546,7 +548,12 @@ def _fields_match(fields: Any, asked: Any) -> bool:
 
 
 def take(
-    cluster: Cluster, step: Mapping[str, Any], network: str = "multiset", *, alike: bool = False
+    cluster: Cluster,
+    step: Mapping[str, Any],
+    network: str = "multiset",
+    *,
+    alike: bool = False,
+    newest: bool = False,
 ) -> dict[str, Any]:
     """Applies a step of a `Run` to a cluster that is in the state before that step.
 
@@ -555,6 +562,7 @@ def take(
         step: The step to take.
         network: The checker's network model: "multiset", "fifo" or "duplicating".
         alike: If the message is not in flight, use one of the same kind on the same link.
+        newest: Among equally similar messages, use the newest instead of the oldest.
 
     Returns:
         The step that was taken.
@@ -566,7 +574,7 @@ def take(
     node: Any = step.get("node")
     taken = dict(step)
     if "message" in step:
-        pending = _in_flight(cluster, step["message"], alike=alike)
+        pending = _in_flight(cluster, step["message"], alike=alike, newest=newest)
         if pending is None:
             raise ValueError(f"step={in_words(step)!r}: there is no such message in flight")
         taken["message"] = dict(step["message"], fields=pending.fields)

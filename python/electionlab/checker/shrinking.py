@@ -196,6 +196,8 @@ class Trials:
 
     #: Errors of the protocol that must not be mistaken for a step that is not possible.
     errors: tuple[type[Exception], ...] = ()
+    #: Whether a message that has changed is looked for among the newest in flight first.
+    newest = False
 
     def __init__(self, start: Cluster, watch: Watch) -> None:
         self._start, self._watch = start, watch
@@ -215,7 +217,7 @@ class Trials:
         for step in steps:
             cluster.run(until=step["at_ms"])
             try:
-                taken.append(take(cluster, step, alike=True))
+                taken.append(take(cluster, step, alike=True, newest=self.newest))
             except self.errors:
                 raise
             except ValueError:

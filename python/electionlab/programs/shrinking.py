@@ -14,9 +14,9 @@ from electionlab.programs.replicas import NotRepeatableError, OutOfTimeError, Re
 from electionlab.programs.steps import History, Step
 from electionlab.programs.story import changes, is_idle
 
-#: The work that shrinking may do, in replayed steps. It is counted instead of timed, so that the
-#: result does not depend on the machine.
-WORK = 150_000
+#: The work that each pass of shrinking may do, in replayed steps. It is counted instead of timed,
+#: so that the result does not depend on the machine.
+WORK = 200_000
 #: What a request to the program and the start of a process count as.
 _REQUEST, _LAUNCH = 2, 300
 #: Longer than any election timeout.
@@ -63,7 +63,7 @@ class _Trials(shrinking.Trials):
     def __init__(self, original: Cluster, replicas: Replicas) -> None:
         self._rule = original.history.broken.rule
         super().__init__(shrinking.by_hand(original, record=False), lambda: self._is_broken)
-        self._go_on = work_limit(replicas)
+        self.go_on = work_limit(replicas)
         self.best: list[Move] | None = None
         #: Keeps the answers of the best run in the record.
         self.history: History | None = None
@@ -77,7 +77,7 @@ class _Trials(shrinking.Trials):
 
     def violating(self, steps: Sequence[Move]) -> list[Move] | None:
         # Each delivery searches the messages in flight, which pile up in a long run.
-        if not self._go_on(len(steps) + len(steps) ** 2 // 500):
+        if not self.go_on(len(steps) + len(steps) ** 2 // 500):
             raise _OutOfWorkError
         try:
             taken = super().violating(steps)
@@ -168,6 +168,23 @@ def _beginnings(cluster: Cluster) -> Iterator[list[Move]]:
     yield [move for move, _ in moves]
 
 
+def _swept(moves: list[Move], fails: Callable[[list[Move]], list[Move] | None]) -> list[Move]:
+    """Removes ever shorter stretches of moves, from the last to the first, until each is needed.
+
+    A trial may have to start every process again. `shrinking.ddmin` needs several times as many,
+    because it goes back to the first move after each success.
+    """
+    size = 4 ** max(0, (len(moves).bit_length() - 3) // 2)
+    while True:
+        before = len(moves)
+        for end in range(before, 0, -size):
+            if end <= len(moves):
+                moves = fails(moves[: max(0, end - size)] + moves[end:]) or moves
+        if size == 1 and len(moves) == before:
+            return moves
+        size = max(1, size // 4)
+
+
 def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
     """Returns a shorter recorded run that breaks the same rule, and whether shrinking finished.
 
@@ -177,7 +194,12 @@ def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
     # A hang in a trial is another bug, and each further one would cost the whole timeout.
     with contextlib.suppress(_OutOfWorkError, OutOfTimeError, ProgramError):
         if any(trials.violating(moves) is not None for moves in _beginnings(cluster)):
-            trials.violating(_evenly(shrinking.ddmin(trials.best or [], trials.violating)))
+            with contextlib.suppress(_OutOfWorkError):
+                shrinking.ddmin(trials.best or [], trials.violating)
+            # Without one proposal, all later appends change. The first pass then delivers the
+            # oldest similar message, which suits a late one but is often one that was lost.
+            trials.go_on, trials.newest = work_limit(replicas), True
+            trials.violating(_evenly(_swept(trials.best or [], trials.violating)))
             finished = True
     if trials.best is None:
         past = cluster.fork()
