@@ -36,10 +36,13 @@ def explained(target: C) -> C:
     defines. Put the decorator above ``@dataclass``, because ``__init__`` exists only after
     ``@dataclass`` has run. It also makes an unknown attribute suggest the right one. That slows
     every attribute read by some nanoseconds, which a class avoids by setting ``_FAST_ATTRIBUTES``.
+    The methods in ``_CALLED_BY_ENGINE`` are not wrapped, because they run in every event.
     """
     if not isinstance(target, type):
         return cast(C, _wrapped(target, target.__name__))
     for name, method in list(vars(target).items()):
+        if name in getattr(target, "_CALLED_BY_ENGINE", ()):
+            continue
         if name == "__init__":
             setattr(target, name, _wrapped(method, target.__name__, target))
         elif name.startswith("_"):

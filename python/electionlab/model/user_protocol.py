@@ -154,6 +154,8 @@ class Message:
     kind: str
     fields: Mapping[str, Any]
 
+    _CALLED_BY_ENGINE = ("__init__",)
+
     def __init__(self, kind: str, fields: Mapping[str, Any]) -> None:
         self.__dict__.update(fields, kind=kind, fields=fields)
 
@@ -184,6 +186,7 @@ class NodeContext:
     """
 
     _FAST_ATTRIBUTES = True  # handlers read this object's attributes in every event
+    _CALLED_BY_ENGINE = ("__init__",)
 
     def __init__(
         self,
@@ -469,6 +472,7 @@ class UserProtocol:
     """
 
     _FAST_ATTRIBUTES = True  # handlers read this object's attributes in every event
+    _CALLED_BY_ENGINE = ("on_message", "on_timer", "on_command", "view", "update_history")
 
     name: str = ""
     title: str = ""
