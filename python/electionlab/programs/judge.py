@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any, NamedTuple
 
 from electionlab.conformance import rules
@@ -45,6 +45,7 @@ _STORED_RULES = (
     "no_committed_entry_lost",
 )  # fmt: skip
 _FROM_LEADER = ("AppendEntries", "Heartbeat")
+_REPLY_KINDS = {kind: kind + "Reply" for kind in ("RequestVote", *_FROM_LEADER)}
 _Body = dict[str, Any]
 
 
@@ -138,6 +139,7 @@ class Judge(Replay):
         #: The value and line of each (index, term), and the value, node and line of each index.
         self._values: dict[tuple[int, int | None], tuple[Any, int]] = {}
         self._applied: dict[int, tuple[Any, str, int]] = {}
+        self._has_peers = nodes > 1
         if nodes == 1:
             self._lose_logs("a single node sends no messages")
 
@@ -178,32 +180,33 @@ class Judge(Replay):
 
     def _step(self, n: _Node, request: _Body, answer: _Body) -> None:
         s, term, leads = n.server, answer["term"], answer["role"] == "leader"
-        if request["op"] == "start":
+        if (op := request["op"]) == "start":
             self._start(n, request["stored"], answer)
-        elif request["op"] == "propose":
+        elif op == "propose":
             self._proposed.add(request["value"])
         if "store" in answer:
             write = _Write(
                 answer["store"], self._line, n.promise, s.log, n.stable, n.hidden, s.commit
             )
             n.stores.append(write)
-        has_peers = len(self._nodes) > 1
-        if term < s.term or (term > s.term and leads and s.role == "leader" and has_peers):
+        if term < s.term or (term > s.term and leads and s.role == "leader" and self._has_peers):
             self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
-        sends = [(str(sent["to"]), sent["message"]) for sent in answer.get("send", ())]
-        if request["op"] == "message":
-            sends = self._handle(n, str(request["from"]), request["message"], sends, term)
-        # One answer may hold messages of several terms.
-        for to, body in sorted(sends, key=lambda sent: _whole(sent[1], "term") or 0):
-            self._sent(n, to, body, answer)
-        self._enter(n, term)
+        sends = answer.get("send", ())
+        if op == "message":
+            sends = self._handle(n, request["from"], request["message"], sends, term)
+        if sends:
+            self._sent_all(n, sends, answer)
+        # Most steps change nothing of the following, and a call costs more than its condition.
+        if term > s.term:
+            self._enter(n, term)
         if leads:
             self._lead(n)
         elif s.role == "leader":
             self.judge(self._event(n, role="follower"))
-        if self._logs and (last := _whole(answer, "last_log_index")) is not None:
+        if self._logs and (last := answer.get("last_log_index", n.sure)) != n.sure:
             self._ends_at(n, last, "says that its log ends")
-        self._claim(n, s.log, _whole(answer, "commit_index") or 0)
+        if (commit := answer.get("commit_index", 0)) > s.commit:
+            self._claim(n, s.log, commit)
         for entry in answer.get("apply", ()):
             self._apply(n, entry["index"], entry.get("value"))
 
@@ -278,7 +281,7 @@ class Judge(Replay):
     def _asks(self, n: _Node, to: str, body: _Body) -> None:
         s = n.server
         self._ballots.add(_key(s.name, to, body))
-        last, last_term = _position(body, "last")
+        last, last_term = _position(body, "last_log_index", "last_log_term")
         if last is None and self._logs:
             self._lose_logs("RequestVote has no last_log_index and last_log_term")
         if body["term"] < s.term:
@@ -293,7 +296,7 @@ class Judge(Replay):
 
     def _votes(self, n: _Node, to: str, body: _Body) -> None:
         s = n.server
-        last, last_term = _position(body, "last")
+        last, last_term = _position(body, "last_log_index", "last_log_term")
         m = Message("VoteRequest", to, s.name, body["term"], at=last, at_term=last_term)
         # It is harmless to repeat a vote, or to vote for the winner, without comparing the logs.
         settled = to in (s.vote, self._leaders.get(s.term, (NOBODY,))[0])
@@ -321,30 +324,35 @@ class Judge(Replay):
     # --- messages ---
 
     def _handle(
-        self, n: _Node, sender: str, body: _Body, sends: list[tuple[str, _Body]], term: int
-    ) -> list[tuple[str, _Body]]:
+        self, n: _Node, source: int, body: _Body, sends: Sequence[_Body], term: int
+    ) -> Sequence[_Body]:
         """Judges the arrival of a message and the reply to it. Returns the other messages."""
-        s, kind = n.server, body["kind"]
+        s, kind, sender = n.server, body["kind"], str(source)
         if kind in ("RequestVoteReply", "AppendEntriesReply"):
             self._count(n, sender, body)
-        if kind not in ("RequestVote", *_FROM_LEADER):
+        if (reply_kind := _REPLY_KINDS.get(kind)) is None:
             return sends
-        replies = [b for to, b in sends if to == sender and b["kind"] == kind + "Reply"]
-        others = [(to, b) for to, b in sends if not any(b is reply for reply in replies)]
+        replies, others = [], []
+        for sent in sends:
+            if sent["to"] == source and sent["message"]["kind"] == reply_kind:
+                replies.append(sent["message"])
+            else:
+                others.append(sent)
         if kind == "RequestVote" and _key(sender, s.name, body) not in self._ballots:
             return others
         if kind == "RequestVote" and not replies:
             # Such as "RequestVoteResponse". It may be a vote, which the candidate may count.
-            for other in (b["kind"] for to, b in others if to == sender):
+            for other in (sent["message"]["kind"] for sent in others if sent["to"] == source):
                 if other not in ("RequestVote", "PreVote", *_FROM_LEADER):
                     reason = f"RequestVote is answered with {other} instead of RequestVoteReply"
                     self._give_up(_VOTE_RULES, reason)
-        self._enter(n, min(body["term"], term))
+        if term > s.term:
+            self._enter(n, min(body["term"], term))
         if kind in _FROM_LEADER and body["term"] == s.term:
             n.heard = s.term
             if self._logs and body.get("entries") and not replies:
                 self._lose_logs("an AppendEntries gets no AppendEntriesReply at once")
-            if self._logs:
+            if self._logs and s.log != self._led[s.term]:
                 n.sure = min(n.sure, s.log.common(self._led[s.term]))
                 n.stable = min(n.stable, n.sure)
         for reply in replies:
@@ -392,6 +400,17 @@ class Judge(Replay):
             if commit > n.allowed.last:
                 n.allowed = log.prefix(commit)
 
+    def _sent_all(self, n: _Node, sends: Sequence[_Body], answer: _Body) -> None:
+        if len(sends) > 1:
+            # One answer may hold messages of several terms.
+            sends = sorted(sends, key=lambda sent: _whole(sent["message"], "term") or 0)
+        last = None
+        for sent in sends:
+            # A leader often sends the same to all, which needs to be judged only once.
+            if (body := sent["message"]) != last:
+                self._sent(n, str(sent["to"]), body, answer)
+            last = body if body["kind"] in _FROM_LEADER else None
+
     def _sent(self, n: _Node, to: str, body: _Body, answer: _Body) -> None:
         s, kind = n.server, body["kind"]
         if kind == "InstallSnapshot":
@@ -408,7 +427,8 @@ class Judge(Replay):
             self._asks(n, to, body)
         elif kind in _FROM_LEADER:
             term = body["term"]
-            self._enter(n, min(term, answer["term"]))
+            if term > s.term:
+                self._enter(n, min(term, answer["term"]))
             if term == s.term and (answer["role"] == "leader" or term < answer["term"]):
                 self._lead(n)
             if self._leaders.get(term, (NOBODY,))[0] != s.name:
@@ -424,9 +444,9 @@ class Judge(Replay):
     def _offers(self, n: _Node, body: _Body) -> None:
         """Compares a leader's message with the log that it had in the message's term."""
         term, entries = body["term"], body.get("entries") or ()
-        previous, previous_term = _position(body, "prev")
-        if entries and (previous is None or any(_whole(x, "term") is None for x in entries)):
-            self._lose_logs("AppendEntries lacks prev_log_index, prev_log_term or an entry's term")
+        previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
+        if entries and previous is None:
+            self._lose_logs("AppendEntries lacks prev_log_index or prev_log_term")
             return
         if previous is not None:
             end = previous + len(entries)
@@ -444,7 +464,8 @@ class Judge(Replay):
                         f"entry was {_text(first)} {self._at(line)}"
                     )
                     raise BrokenRuleError("log_matching", description, line)
-        self._claim(n, self._led[term], _whole(body, "leader_commit") or 0)
+        if (commit := body.get("leader_commit", 0)) > n.server.commit:
+            self._claim(n, self._led[term], commit)
 
     def _reveal(self, n: _Node, term: int, last: int) -> Log:
         """Notes that the leader of a term had at least ``last`` entries, and returns its log."""
@@ -487,13 +508,14 @@ class Judge(Replay):
     def _appends(self, n: _Node, sender: str, body: _Body, match: int | None) -> int:
         """Judges that a node accepts an AppendEntries. Returns the index that it acknowledges."""
         s, leaders = n.server, self._led[body["term"]]
-        previous, previous_term = _position(body, "prev")
+        previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
         if previous is None:
             return 0
         end = previous + len(body.get("entries") or ())
         # With a match_index, a node may take fewer entries than it is sent. etcd's does.
         match = end if match is None else match
-        if match >= previous:
+        # If the log has the last of these entries, it has all of them, and nothing changes.
+        if match >= previous and not s.log.agrees(leaders, min(match, end)):
             count = min(match, end) - previous
             m = Message(
                 "AppendEntries", sender, s.name, s.term, None, previous, previous_term, count
@@ -584,17 +606,17 @@ def unchecked(history: History) -> dict[str, str]:
     return judge.gaps
 
 
-def _whole(fields: Any, name: str) -> int | None:
-    value = fields.get(name) if isinstance(fields, dict) else None
+def _whole(fields: _Body, name: str) -> int | None:
+    value = fields.get(name)
     return value if type(value) is int and value >= 0 else None
 
 
-def _position(body: _Body, which: str) -> tuple[int | None, int | None]:
-    """Returns the index and term of a message's "last" or "prev" entry, or None twice."""
-    index, term = _whole(body, f"{which}_log_index"), _whole(body, f"{which}_log_term")
+def _position(body: _Body, index_name: str, term_name: str) -> tuple[int | None, int | None]:
+    """Returns the index and term of an entry that a message names, or None twice."""
+    index, term = body.get(index_name), body.get(term_name, -1)
     if index == 0:
         return 0, 0
-    return (None, None) if index is None or term is None else (index, term)
+    return (None, None) if index is None or term < 0 else (index, term)
 
 
 def _check_commit_index(step: Step) -> None:

@@ -102,6 +102,7 @@ class Script:
         for _ in self.nodes:
             self.cluster.step()
         self.history: History = self.cluster.history
+        self._now_ms = self.cluster.now
         self._collect(None, None)
 
     # --- what the nodes say ---
@@ -146,8 +147,8 @@ class Script:
         """Delivers a message, in flight or taken. With ``keep``, a copy stays where it was."""
         if keep:
             self._act({"action": "duplicate", "message": message.number})
-        else:
-            self.in_flight = [other for other in self.in_flight if other is not message]
+        elif message in self.in_flight:
+            self.in_flight.remove(message)
         return self._act({"action": "deliver", "message": message.number}, message)
 
     def propose(self, node: int, count: int = 1) -> int:
@@ -172,9 +173,10 @@ class Script:
         cluster, before = self.cluster, self.history
         # Cluster.act and Cluster.run look for a user's mistakes, which costs more than the step.
         if self.step_ms:
-            cluster._run_engine(cluster.now + self.step_ms, 1000, "never", None, True)
+            self._now_ms += self.step_ms
+            _core.Cluster._run_engine(cluster, self._now_ms, 1000, "never", None, True, None, None)
         _core.Cluster.act(cluster, action)
-        self.history = cluster.history
+        self.history = _core.Cluster._history(cluster)
         sent = self._collect(before, cause)
         if self.history.broken:
             raise ViolationError
@@ -207,13 +209,12 @@ class Script:
         self, sender: int | None = None, receiver: int | None = None, kinds: Collection[str] = ()
     ) -> list[Sent]:
         """Returns the messages in flight that match. By default, all of them match."""
-        return [
-            message
-            for message in self.in_flight
-            if sender in (None, message.sender)
-            and receiver in (None, message.receiver)
-            and (not kinds or message.kind in kinds)
-        ]
+        found = self.in_flight
+        if sender is not None:
+            found = [message for message in found if message.sender == sender]
+        if receiver is not None:
+            found = [message for message in found if message.receiver == receiver]
+        return [message for message in found if message.kind in kinds] if kinds else found.copy()
 
     def take(
         self, sender: int | None = None, receiver: int | None = None, kinds: Collection[str] = ()
@@ -223,8 +224,9 @@ class Script:
 
     def hold(self, messages: list[Sent]) -> list[Sent]:
         """Takes these messages out of flight, and returns them."""
-        numbers = {message.number for message in messages}
-        self.in_flight = [other for other in self.in_flight if other.number not in numbers]
+        for message in messages:
+            if message in self.in_flight:
+                self.in_flight.remove(message)
         return messages
 
     def settle(
@@ -234,11 +236,11 @@ class Script:
         limit: int = _DELIVERIES,
     ) -> None:
         """Delivers the messages within a group, the oldest first, until none or ``limit`` went."""
-        for _ in range(limit):
-            within = (m for m in self.in_flight if m.sender in group and m.receiver in group)
-            if (message := next(filter(only, within), None)) is None:
-                return
-            self.deliver(message)
+        # The loop also reaches the messages that its deliveries cause.
+        for message in (queue := self.in_flight.copy()):
+            if limit and message.sender in group and message.receiver in group and only(message):
+                queue += self.deliver(message)
+                limit -= 1
 
     # --- elections ---
 
