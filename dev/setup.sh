@@ -274,7 +274,7 @@ setup_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
 
 setup_test_packages() {
     once test pip_install pytest pytest-timeout pytest-xdist hypothesis jsonschema \
-        filelock lazy_loader numpy psutil tqdm typer matplotlib pandas scipy tomli pyarrow \
+        filelock lazy_loader msgspec numpy psutil tqdm typer matplotlib pandas scipy tomli pyarrow \
         distributed loky kazoo pure-sasl types-psutil anywidget ipykernel nbclient nbformat networkx \
         clang-format import-linter ruff mypy pandas-stubs scipy-stubs types-jsonschema types-tqdm
 }

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import difflib
+import functools
 import json
-from typing import Any
+import operator
+from collections.abc import Callable
+from typing import Annotated, Any, Literal
 
 from electionlab._util.untrusted import shown
 from electionlab.programs.process import ProgramError
@@ -56,6 +59,70 @@ class _FieldError(Exception):
         return self
 
 
+@functools.cache
+def quick_check(node: int, nodes: int) -> Callable[[dict[str, Any]], bool]:
+    """Returns a test that accepts most answers that `checked_answer` would return unchanged.
+
+    It is faster, but does not say what is wrong. It is not for "save" and "load".
+    """
+    import msgspec
+
+    def record(name: str, required: Any, optional: Any = None, **options: Any) -> Any:
+        fields: Any = [*required.items(), *((*field, None) for field in (optional or {}).items())]
+        return msgspec.defstruct(name, fields, **options)
+
+    def whole(minimum: int, maximum: int = _MAX_COUNT) -> Any:
+        return Annotated[int, msgspec.Meta(ge=minimum, le=maximum)]
+
+    def list_of(item: Any, limit: int) -> Any:
+        return Annotated[list[item], msgspec.Meta(max_length=limit)]
+
+    def dict_of(item: Any) -> Any:
+        return dict[str, item]
+
+    def nested(depth: int) -> Any:
+        scalar = whole(_MIN_INT, _MAX_INT) | float | bool | str | None
+        if not depth:
+            return scalar
+        return scalar | list_of(inner := nested(depth - 1), MAX_APPLIED) | dict_of(inner)
+
+    def field(wanted: Any) -> Any:
+        entry = record("Entry", {"term": whole(0), "value": Any})
+        return {bool: bool, list: list_of(entry, MAX_APPLIED)}.get(wanted) or whole(wanted)
+
+    kinds = [
+        record(kind, {"term": whole(0)}, {n: field(w) for n, w in fields.items()},
+               tag=True, tag_field="kind")
+        for kind, fields in ({"PreVote": {}, "PreVoteReply": {}} | _FIELDS).items()
+    ]  # fmt: skip
+    # A single node has no peer, and so every message of it is left to the full check.
+    peer: Any = Literal[tuple(n for n in range(1, nodes + 1) if n != node) or 0]
+    strict = {"forbid_unknown_fields": True}
+    sent = record("Sent", {"to": peer, "message": functools.reduce(operator.or_, kinds)}, **strict)
+    applied = record("Applied", {"index": whole(1), "value": nested(0)}, **strict)
+    optional = {
+        "leader": whole(1, nodes) | None, "last_log_index": whole(0), "commit_index": whole(0),
+        "send": list_of(sent, MAX_MESSAGES if nodes > 1 else 0), "store": Any,
+        "apply": list_of(applied, MAX_APPLIED),
+        "wake_ms": Annotated[float, msgspec.Meta(ge=-_MAX_MS, le=_MAX_MS)] | None,
+    }  # fmt: skip
+    usual = record("Answer", {"role": Literal[_ROLES], "term": whole(0)}, optional, **strict)
+    # A message may have any further fields. This bounds their numbers and their depth.
+    carried = record("Sent", {"message": dict_of(nested(3))})
+    bounded = record("Bounded", {"send": list_of(carried, MAX_MESSAGES)})
+
+    def is_usual(answer: dict[str, Any]) -> bool:
+        try:
+            msgspec.convert(answer, usual)
+            if "send" in answer:
+                msgspec.convert(answer, bounded)
+        except msgspec.ValidationError:
+            return False
+        return True
+
+    return is_usual
+
+
 def checked_answer(
     answer: dict[str, Any], request: dict[str, Any], node: int, nodes: int
 ) -> dict[str, Any]:
@@ -92,7 +159,7 @@ def _check_step(answer: dict[str, Any], op: str, node: int, nodes: int) -> None:
             continue
         if key == "wake_ms":
             if value is not None:
-                answer[key] = _time(key, value, -_MAX_MS)
+                _check_time(key, value, -_MAX_MS)
         elif key == "leader":
             if value is not None and not (type(value) is int and 0 <= value <= nodes):
                 raise _FieldError(key, value, f"must be 1 to {nodes}, or 0 or null for nobody")
@@ -110,7 +177,7 @@ def _check_step(answer: dict[str, Any], op: str, node: int, nodes: int) -> None:
         elif op != "start":
             raise _FieldError(key, value, 'is allowed only in the answer to "start"')
         elif key == "tick_ms":
-            answer[key] = _time(key, value, 0.1)
+            _check_time(key, value, 0.1)
         elif key == "election_only":
             _check_bool(key, value)
         elif type(value) is not list or any(offer not in _OFFERS for offer in value):
@@ -189,15 +256,10 @@ def _check_values(values: Any, depth: int) -> None:
     items: Any = values.items() if is_object else enumerate(values)
     for key, value in items:
         try:
-            if is_object and not key.isascii():
-                _check_text(key)
             kind = type(value)
             if kind is int:
                 if not _MIN_INT <= value <= _MAX_INT:
                     raise _FieldError("", value, "must fit a signed 64-bit integer, or be a string")
-            elif kind is str:
-                if not value.isascii():
-                    _check_text(value)
             elif value and (kind is list or kind is dict):
                 if depth == 1:
                     raise _FieldError("", value, f"must be nested at most {MAX_NESTING} deep")
@@ -205,13 +267,6 @@ def _check_values(values: Any, depth: int) -> None:
         except _FieldError as wrong:
             dot = "." if depth < MAX_NESTING else ""
             raise wrong.inside(f"{dot}{key}" if is_object else f"[{key}]") from None
-
-
-def _check_text(text: str) -> None:
-    try:
-        text.encode()
-    except UnicodeError:
-        raise _FieldError("", text, "must be valid Unicode") from None
 
 
 def _check_objects(name: str, value: Any, limit: int) -> None:
@@ -244,10 +299,9 @@ def _check_bool(name: str, value: Any) -> None:
         raise _FieldError(name, value, "must be true or false")
 
 
-def _time(name: str, value: Any, minimum: float) -> float:
+def _check_time(name: str, value: Any, minimum: float) -> None:
     if type(value) not in (int, float) or not minimum <= value <= _MAX_MS:
         raise _FieldError(name, value, f"must be milliseconds from {minimum:g} to {_MAX_MS:g}")
-    return float(value)
 
 
 def _text(value: Any, limit: int) -> str:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
-import math
 import os
 import re
 import select
@@ -16,6 +14,10 @@ from typing import Any
 
 from electionlab._util import system
 from electionlab._util.untrusted import MAX_DEPTH, check_nesting, shown
+
+if not system.BROWSER:
+    # It reads and writes a line three times as fast as the standard library.
+    import msgspec
 
 #: The maximum size of one answer, in bytes.
 MAX_LINE = 8_000_000
@@ -189,10 +191,9 @@ class Process:
         """Returns the JSON object in the line of the last answer, or raises ProgramError."""
         try:
             _check_nesting(line)
-            answer = _decode(line.decode())
-        except (ValueError, RecursionError) as error:
-            is_attempt = line.lstrip().startswith(b'{"')
-            why = shown(error, 200) if is_attempt else _ADVICE
+            answer = msgspec.json.decode(line)
+        except (ValueError, msgspec.DecodeError, RecursionError) as error:
+            why = _why_not_json(line, error) if line.lstrip().startswith(b'{"') else _ADVICE
         else:
             if type(answer) is dict:
                 return answer
@@ -265,13 +266,16 @@ def _read(pipe: int) -> bytes:
         return b""
 
 
-def _finite(text: str) -> float:
-    if not math.isfinite(number := float(text)):
-        raise ValueError(f"{text} is not a finite number")
-    return number
+def line_of(request: dict[str, Any]) -> bytes:
+    """Returns a request as JSON."""
+    return msgspec.json.encode(request)
 
 
-_decode = json.JSONDecoder(parse_float=_finite, parse_constant=_finite).decode
+def _why_not_json(line: bytes, error: Exception) -> str:
+    """Returns the decoder's message with the text at its position, which may be far in a line."""
+    why = shown(error, 200)
+    position = re.search(r"\(byte (\d+)\)", why)
+    return f"{why} at '{_quoted(line[int(position[1]) :][:30])}'" if position else why
 
 
 def _check_nesting(line: bytes) -> None:

@@ -17,7 +17,7 @@ from electionlab.conformance.rules import BrokenRuleError
 from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.model.user_protocol import Message, NodeContext, UserProtocol
 from electionlab.programs.judge import CHECKED, Judge
-from electionlab.programs.process import Process
+from electionlab.programs.process import Process, require_processes
 from electionlab.programs.replicas import Replicas
 from electionlab.programs.steps import History, Step
 
@@ -168,8 +168,9 @@ class Program(UserProtocol):
 
     def on_start(self, ctx: NodeContext) -> None:
         """Starts the program with what it has stored."""
+        require_processes()
         stored = self._replicas.named(ctx.disk["stored"])
-        ctx.memory["clock_ms"] = round(ctx.clock_ms, 3)
+        ctx.memory["clock_ms"] = _rounded(ctx.clock_ms)
         self._ask(ctx, {
             "op": "start", "now_ms": ctx.memory["clock_ms"], "node": ctx.node, "nodes": ctx.members,
             "seed": ctx.random.getrandbits(31),
@@ -224,8 +225,7 @@ class Program(UserProtocol):
         memory = ctx.memory
         now_ms = memory["clock_ms"] = max(memory["clock_ms"], memory["wake_ms"])
         tick_ms = memory["tick_ms"]
-        # round(x, 3) goes through decimal digits, which is too slow for every tick.
-        memory["wake_ms"] = round((now_ms + tick_ms) * 1000) / 1000 if tick_ms else None
+        memory["wake_ms"] = _rounded(now_ms + tick_ms) if tick_ms else None
         return self._ask(ctx, {"op": "timer", "now_ms": now_ms})
 
     def _set_timer(self, ctx: NodeContext) -> None:
@@ -256,7 +256,7 @@ class Program(UserProtocol):
             return {}
         if before is None and ("tick_ms" in answer or "wake_ms" not in answer):
             memory["tick_ms"] = answer.get("tick_ms", _TICK_MS)
-            memory["wake_ms"] = round(now_ms + memory["tick_ms"], 3)
+            memory["wake_ms"] = _rounded(now_ms + memory["tick_ms"])
         if not memory["tick_ms"] and "wake_ms" in answer:
             wake_ms = answer["wake_ms"]
             is_past = wake_ms is not None and wake_ms <= now_ms and wake_ms != memory["wake_ms"]
@@ -322,8 +322,13 @@ def _now(ctx: NodeContext) -> float:
     """Advances the program's clock to the node's, unless it moves only in ticks, and returns it."""
     memory = ctx.memory
     if not memory["tick_ms"]:
-        memory["clock_ms"] = max(memory["clock_ms"], round(ctx.clock_ms + memory["ahead_ms"], 3))
+        memory["clock_ms"] = max(memory["clock_ms"], _rounded(ctx.clock_ms + memory["ahead_ms"]))
     return float(memory["clock_ms"])
+
+
+def _rounded(ms: float) -> float:
+    """Rounds to microseconds. ``round(ms, 3)`` goes through decimal digits, which is slow."""
+    return (ms * 1000.0 + 0.5) // 1.0 / 1000.0
 
 
 def _outline(stored: Any) -> str:

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import collections
-import json
 import math
 import time
 import weakref
 from collections.abc import Callable
 from typing import Any
 
-from electionlab.programs.answers import checked_answer
-from electionlab.programs.process import Process, ProgramError
+from electionlab._util.untrusted import shown
+from electionlab.programs.answers import checked_answer, quick_check
+from electionlab.programs.process import Process, ProgramError, line_of
 from electionlab.programs.steps import Step
 
 #: How many recent steps are kept although no cluster needs them. Shrinking reuses their answers.
@@ -22,15 +22,7 @@ _ATTEMPTS = 3
 _PRIME = 3_020_429_741_292_301_427
 #: How many validated answers are kept, and how many bytes each may have. Most answers are repeats.
 _KNOWN_ANSWERS, _KNOWN_BYTES = 2000, 1000
-
-_encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
-
-
-def _line(request: dict[str, Any]) -> bytes:
-    # Most requests are timers, and the encoder is slow to start.
-    if request["op"] == "timer":
-        return b'{"op":"timer","now_ms":%a}' % request["now_ms"]
-    return _encode(request).encode()
+_USUAL_REQUESTS = ("message", "timer", "propose")
 
 
 class NotRepeatableError(ValueError):
@@ -82,7 +74,7 @@ class Replicas:
             ProgramError: The program misbehaves. A crash after its first start is a step instead.
             NotRepeatableError: The program does not reach ``before`` again.
         """
-        line = _line(request)
+        line = line_of(request)
         earlier = before.key << 8 * len(line) if before else 0
         key = (earlier + int.from_bytes(line, "big")) % _PRIME
         step = self._steps[key]() if key in self._steps else None
@@ -101,10 +93,18 @@ class Replicas:
                 step = Step(key, before, node, request, last, str(error))
             self._steps[key] = weakref.ref(step)
             if len(self._steps) > self._sweep_at:
-                self._steps = {key: alive for key, alive in self._steps.items() if alive()}
-                self._sweep_at = 2 * max(_RECENT, len(self._steps))
+                self._sweep()
         self._recent.append(step)
         return step
+
+    def forget(self) -> None:
+        """Drops the steps that no cluster needs. Keeping them slows the garbage collector."""
+        self._recent.clear()
+        self._sweep()
+
+    def _sweep(self) -> None:
+        self._steps = {key: alive for key, alive in self._steps.items() if alive()}
+        self._sweep_at = 2 * max(_RECENT, len(self._steps))
 
     def _ask(self, node: int, request: dict[str, Any], line: bytes = b"") -> dict[str, Any]:
         if time.monotonic() > self.deadline:
@@ -114,7 +114,7 @@ class Replicas:
             self.launched += 1
         self.asked += 1
         process = self._processes[node]
-        output = process.exchange(line or _line(request))
+        output = process.exchange(line or line_of(request))
         key = node, request["op"], output
         if (answer := self._answers.get(key)) is None:
             answer = self._validated(process, output, node, request)
@@ -128,6 +128,8 @@ class Replicas:
         self, process: Process, output: bytes, node: int, request: dict[str, Any]
     ) -> dict[str, Any]:
         answer = process.parsed(output)
+        if request["op"] in _USUAL_REQUESTS and quick_check(node, self._nodes)(answer):
+            return answer
         try:
             checked_answer(answer, request, node, self._nodes)
         except ProgramError as error:
@@ -181,10 +183,12 @@ class Replicas:
             again = self._ask(node, step.request)
             self._at[node] = step
             if again != step.answer:
-                line = _encode(step.request)
+                line, first, second = (
+                    shown(line_of(each).decode(), 300)
+                    for each in (step.request, step.answer, again)
+                )
                 self.difference = self.difference or (
-                    f"it answered {line[:200]} with {_encode(step.answer)[:300]}, and the next "
-                    f"time with {_encode(again)[:300]}"
+                    f"it answered {line} with {first}, and the next time with {second}"
                 )
                 self.close(node)
                 return False

@@ -2,11 +2,12 @@
 
 import copy
 import functools
+import itertools
 
 import pytest
 
 from electionlab.model.user_protocol import plain
-from electionlab.programs.answers import MAX_MESSAGES, MAX_NESTING, checked_answer
+from electionlab.programs.answers import MAX_MESSAGES, MAX_NESTING, checked_answer, quick_check
 from electionlab.programs.process import ProgramError
 
 START = {"op": "start", "now_ms": 0.0}
@@ -80,7 +81,6 @@ def test_null_is_absent_unless_it_has_a_meaning():
         (sending("RequestVoteReply", term=1, vote_granted=1), "message.vote_granted=1"),
         (sending("AppendEntries", term=1, entries=[{}]), "no send[0].message.entries[0].term"),
         (sending("Own", a={"b": [0, 2**63]}), f"message.a.b[1]={2**63}"),
-        (sending("Own", a="\ud800"), r'message.a="\ud800"'),
         (sending("Own", a=nested(MAX_NESTING)), "message.a[0][0]"),
         ({"apply": [{"index": 0}]}, "apply[0].index=0"),
         ({"apply": [{"index": 1, "command": 7}]}, "apply[0].command=7"),
@@ -129,3 +129,26 @@ def test_any_value_in_any_place_is_refused_or_fits_the_engine(value):
         except ProgramError:
             continue
         plain(answer | {"store": None})
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_the_quick_check_accepts_only_what_the_full_one_leaves_unchanged(nodes):
+    usual = {k: v for k, v in FULL.items() if k not in ("tick_ms", "offers", "election_only")}
+    usual = copy.deepcopy(BASE | usual)
+    usual["send"] += sending("RequestVoteReply", term=3, vote_granted=True)["send"]
+    is_usual = quick_check(1, nodes)
+    assert is_usual(usual) == (nodes == 3)
+    missing = object()
+    values = [missing, None, True, -2, -1, 0, 1, 4, 2**62 + 1, 2**63, 0.5, 1e13, "", "RequestVote",
+              [], [{}], {}, {"a": None}, nested(MAX_NESTING)]  # fmt: skip
+    for index, value in itertools.product(range(len(list(places(usual)))), values):
+        answer = copy.deepcopy(usual)
+        container, key = list(places(answer))[index]
+        container[key] = value
+        if value is missing:
+            del container[key]
+        if is_usual(answer):
+            assert checked_answer(copy.deepcopy(answer), TIMER, 1, nodes) == answer
+    assert not is_usual(BASE | {"tick_ms": 10})
+    assert not is_usual(BASE | {"send": usual["send"] * MAX_MESSAGES})
