@@ -90,10 +90,11 @@ def quick_check(node: int, nodes: int) -> Callable[[dict[str, Any]], bool]:
         entry = record("Entry", {"term": whole(0), "value": Any})
         return {bool: bool, list: list_of(entry, MAX_APPLIED)}.get(wanted) or whole(wanted)
 
+    known: dict[str, dict[str, Any]] = {"PreVote": {}, "PreVoteReply": {}, **_FIELDS}
     kinds = [
         record(kind, {"term": whole(0)}, {n: field(w) for n, w in fields.items()},
                tag=True, tag_field="kind")
-        for kind, fields in ({"PreVote": {}, "PreVoteReply": {}} | _FIELDS).items()
+        for kind, fields in known.items()
     ]  # fmt: skip
     # A single node has no peer, and so every message of it is left to the full check.
     peer: Any = Literal[tuple(n for n in range(1, nodes + 1) if n != node) or 0]
