@@ -15,10 +15,13 @@ import functools
 import math
 import os
 import runpy
+import signal
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
+from types import FrameType
 from typing import Any
 
 import conformance
@@ -40,6 +43,7 @@ ETCD_BUGS = [
 #: These do harm only if a follower accepts an append and still has stale entries after it. Without
 #: pre-votes, etcd's leader sends no such append; docs/validation/test_raft.md says why.
 NEED_PRE_VOTE = ("whole log acknowledged", "commit beyond the new entries")
+PARTS = ("program", "engine", "judge", "driver")
 SEED = int(os.environ.get("SEED", "0"))
 
 
@@ -63,12 +67,44 @@ def etcd_raft(variant: str = "", bug: str = "") -> list[str]:
     return ["env", f"BUG={bug}", str(_etcd_node()), variant]
 
 
-def timed(program: Any, **options: Any) -> tuple[RaftTest, float, float]:
-    """Returns the result of a test, its CPU seconds, and the share of them that the lab used."""
+def behind_the_course(_: str) -> Path:
+    """Returns a folder with etcd's library behind the course's interface, already built."""
+    folder = RAFT.parents[2] / "servers/course_layout"
+    course.build(folder)
+    return folder
+
+
+def _part(frame: FrameType | None) -> str:
+    """Returns the part of the lab that is running. What is neither engine nor judge is driver."""
+    while frame is not None:
+        module = frame.f_globals.get("__name__", "")
+        if module.startswith(("electionlab.conformance", "electionlab.programs.judge")):
+            return "judge"
+        if module.startswith(("electionlab.cluster", "electionlab.model")):
+            return "engine"
+        if module.startswith("electionlab.programs"):
+            break
+        frame = frame.f_back
+    return "driver"
+
+
+def timed(program: Any, **options: Any) -> tuple[RaftTest, float, list[float]]:
+    """Returns the result of a test, its CPU seconds, and the shares of them in `PARTS`.
+
+    The kernel counts the time of the program and of the lab. Samples divide the lab's time.
+    """
+    samples: Counter[str] = Counter()
+    signal.signal(signal.SIGPROF, lambda _, frame: samples.update([_part(frame)]))
+    signal.setitimer(signal.ITIMER_PROF, 0.01, 0.01)
     before = os.times()
-    result = el.test_raft(program, seed=SEED, progress=False, **options)
+    try:
+        result = el.test_raft(program, seed=SEED, progress=False, **options)
+    finally:
+        signal.setitimer(signal.ITIMER_PROF, 0)
     spent = [end - start for start, end in zip(before[:4], os.times()[:4], strict=True)]
-    return result, sum(spent), sum(spent[:2]) / (sum(spent) or 1)
+    lab = sum(spent[:2]) / (sum(spent) or 1)
+    shares = [lab * samples[part] / (samples.total() or 1) for part in PARTS[1:]]
+    return result, sum(spent), [1 - lab, *shares]
 
 
 def _row(*cells: Any) -> None:
@@ -82,13 +118,16 @@ def _head(*titles: str) -> None:
 
 def findings(programs: dict[str, Any]) -> set[str]:
     """Tests each program with the default settings, and returns the names of those that failed."""
-    _head("program", "verdict", "rule", "schedule", "runs", "steps", "CPU seconds")
+    _head("program", "verdict", "rule", "schedule", "runs", "steps", "CPU seconds", "the lab's")
     failed = set()
     for name, program in programs.items():
-        result, seconds, _ = timed(program)
+        result, seconds, shares = timed(program)
         rule = f"`{result.rule}`" if result.rule else result.sentence
         runs, steps = sum(result.runs.values()), len(result.steps) or ""
-        _row(name, result.verdict, rule, result.schedule or "", runs, steps, f"{seconds:.1f}")
+        _row(
+            name, result.verdict, rule, result.schedule or "", runs, steps, f"{seconds:.1f}",
+            f"{1 - shares[0]:.0%}",
+        )  # fmt: skip
         if result.verdict == "failed":
             failed.add(name)
     print(f"{len(failed)} of {len(programs)} failed, with seed {SEED}")
@@ -109,20 +148,21 @@ def clean(runs: int, names: list[str]) -> bool:
     """Gives each correct program at least this many runs, and returns whether all passed."""
     programs = {name or "plain": (python_raft, name) for name in ("", *VARIANTS)}
     programs |= {"etcd": (etcd_raft, ""), "etcd-pre-vote": (etcd_raft, "pre-vote")}
-    _head("program", "verdict", "runs", "missed", "warnings", "CPU seconds", "the lab's share")
+    programs["etcd-course"] = behind_the_course, ""
+    _head("name", "verdict", "runs", "missed", "warnings", "CPU seconds", *PARTS)
     passed = True
     for name in names or programs:
         command, variant = programs[name]
         elects = name == "election-only"
         played = sum(not elects or not each.needs_log for each in SCHEDULES.values())
-        result, seconds, share = timed(
+        result, seconds, shares = timed(
             command(variant), election_only=elects, runs=math.ceil(runs / played),
             time_limit_s=600 + runs,
         )  # fmt: skip
         missed = sum(sum(reasons.values()) for reasons in result.missed.values())
         _row(
             name, result.verdict, sum(result.runs.values()), missed, len(result.warnings),
-            f"{seconds:.1f}", f"{share:.0%}",
+            f"{seconds:.1f}", *(f"{share:.0%}" for share in shares),
         )  # fmt: skip
         if result.verdict != "passed":
             print(result, file=sys.stderr)
