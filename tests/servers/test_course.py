@@ -131,6 +131,33 @@ def test_a_field_is_left_out_unless_it_is_certain(samples: Any, expected: Any) -
     assert (found and (found["path"], found["add"])) == expected
 
 
+def call(method: str, leads: bool, **known: Any) -> Any:
+    return course_probe._Call({"method": method, "fields": {}}, 1, 1, leads, False, **known)
+
+
+@pytest.mark.parametrize(
+    ("yes", "no", "expected"),
+    [
+        ({".VoteGranted": 1}, {".VoteGranted": 0}, (".VoteGranted", [1])),
+        ({".VoteGranted": 2}, {".VoteGranted": 1}, (".VoteGranted", [2])),
+        ({".Info": "yes"}, {".Info": "too old"}, (".Info", ["yes"])),
+        ({".Info": "yes", ".A": True}, {".Info": "too old", ".A": False}, (".A", [True])),
+        ({".Info": ""}, {".Info": "too old"}, None),
+        ({".Hint": 0}, {".Hint": 3}, None),
+    ],
+    ids=["a number", "an enum", "a text", "a flag comes first", "an empty text", "any number"],
+)
+def test_a_reply_need_not_say_yes_with_a_flag(yes: Any, no: Any, expected: Any) -> None:
+    calls = [call("Ask", False, reply=reply, agreed=reply is yes) for reply in (yes, no)]
+    found = course_probe._flag("vote_granted", calls)
+    assert (found and (found["path"], found["yes"])) == expected
+
+
+def test_an_append_of_a_follower_is_no_vote_request() -> None:
+    groups = course_probe._groups([call("AppendEntries", False), call("RequestVote", False)])
+    assert [kind for kind, _ in groups.values()] == ["AppendEntries", "RequestVote"]
+
+
 class Toy:
     def __init__(self, process: Process) -> None:
         self.process, self.now_ms = process, 0

@@ -281,7 +281,12 @@ def _groups(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]
         )
         groups.setdefault((method, flags), []).append(call)
     # A leader may still send the last vote requests, and a deposed one its last entries.
-    votes = [key for key, group in groups.items() if not group[0].leads]
+    # A faulty solution may even begin to send entries before it leads.
+    votes = [
+        key
+        for key, group in groups.items()
+        if not group[0].leads and not re.search("append|beat", key[0].lower())
+    ]
     kinds = dict.fromkeys(groups, "AppendEntries") | dict.fromkeys(votes, "Other")
     kinds |= {key: "InstallSnapshot" for key in groups if "snap" in key[0].lower()}
     votes = [key for key in votes if kinds[key] == "Other"]
@@ -368,20 +373,23 @@ def _flag(name: str, calls: list[_Call]) -> Fields | None:
     values: dict[str, dict[bool | None, set[Any]]] = {}
     for call in calls:
         for path, value in (call.reply or {}).items():
-            if isinstance(value, bool) or (
-                isinstance(value, (int, str)) and re.search(_ENUM, _name(path))
-            ):
+            if isinstance(value, (int, str)):
                 values.setdefault(path, {True: set(), False: set(), None: set()})
                 values[path][call.agreed].add(value)
+    types = {path: type(value) for call in calls for path, value in (call.reply or {}).items()}
     named = [path for path in values if re.search(_NAMES[name], _name(path))]
-    if len(named) == 1 and not re.search(_ENUM, _name(named[0])):
-        return {"path": named[0], "yes": [True]}
-    telling = [
-        path
+    if len(flags := [path for path in named if types[path] is bool]) == 1:
+        return {"path": flags[0], "yes": [True]}
+    yes = {
+        path: [*seen[True]]
         for path, seen in values.items()
         if len(seen[True]) == 1 and seen[False] and not seen[True] & seen[False]
-    ]
-    return {"path": telling[0], "yes": [*values[telling[0]][True]]} if len(telling) == 1 else None
+    }
+    # A number or an empty text may differ by chance, so it needs a name that fits.
+    named += [path for path in values if re.search(_ENUM, _name(path))]
+    texts = [path for path in yes if types[path] is str and yes[path] != [""]]
+    telling = [path for path in yes if types[path] is bool or path in named] or texts
+    return {"path": telling[0], "yes": yes[telling[0]]} if len(telling) == 1 else None
 
 
 def _missing(method: str, reading: Fields, election_only: bool) -> list[str]:

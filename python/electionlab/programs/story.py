@@ -92,11 +92,12 @@ def _message(message: dict[str, Any]) -> str:
         return "vote" if message["vote_granted"] else "refusal"
     if kind == "AppendEntriesReply" and "success" in message:
         return "acknowledgement" if message["success"] else "rejection"
-    if kind == "AppendEntries" and "entries" in message and "prev_log_index" in message:
-        first, count = message["prev_log_index"] + 1, len(message["entries"] or ())
-        if count > 1:
-            return f"entries {first} to {first + count - 1}"
-        return f"entry {first}" if count else "heartbeat"
+    if kind == "AppendEntries" and "entries" in message:
+        if not (count := len(message["entries"] or ())):
+            return "heartbeat"
+        if "prev_log_index" in message:
+            first = message["prev_log_index"] + 1
+            return f"entries {first} to {first + count - 1}" if count > 1 else f"entry {first}"
     return "heartbeat" if kind == "Heartbeat" else shown(kind, 40)
 
 

@@ -345,3 +345,8 @@ def test_a_planted_bug_breaks_its_rule(bug: str, rule: str) -> None:
             if broken.rule == rule:
                 return
     pytest.fail(f"only {dict(found)}")
+
+
+def test_an_append_without_entries_or_a_position_is_told_as_a_heartbeat(run: Run) -> None:
+    run.says(1, {"kind": "AppendEntries", "term": 1, "entries": []})
+    assert "heartbeat" in story.Story(run.history).sentences[-1]
