@@ -94,10 +94,16 @@ def _wait(script: Script, node: int, ms: float) -> list[Sent]:
 
 
 def _silence_ms(script: Script, node: int, ms: float = 3 * LONG_MS) -> float | None:
-    """Returns after how long a node sends anything but a reply, or None if not within ``ms``."""
-    began_ms = script.clock_ms(node)
+    """Returns after how long a node sends anything new, or None if not within ``ms``."""
+    began_ms, term = script.clock_ms(node), script.term(node)
+
+    def is_left_over(message: Sent) -> bool:
+        # A node may retry the calls of an election or a leadership that is over.
+        is_call = message.kind in ("RequestVote", *FROM_LEADER)
+        return message.kind.endswith("Reply") or (is_call and message.fields["term"] <= term)
+
     sent = _wait(script, node, ms)
-    while sent and all(message.kind.endswith("Reply") for message in sent):
+    while sent and all(map(is_left_over, sent)):
         sent = _wait(script, node, began_ms + ms - script.clock_ms(node))
     return script.clock_ms(node) - began_ms if sent else None
 

@@ -78,6 +78,24 @@ class OneEntryPerHeartbeat(Raft):
             self.next_index[sender] = max(self.match_index[sender] + 1, self.next_index[sender] - 1)
 
 
+class Retries(Raft):
+    """Sends its last vote request again for a while, even after that election is over."""
+
+    def ask_peers(self, kind):
+        super().ask_peers(kind)
+        index, term = len(self.log), self.term_at(len(self.log))
+        self.asked = {"term": self.term, "last_log_index": index, "last_log_term": term}
+        self.retry_until_ms = self.now_ms + 1000
+        self.set_timer("retry", 70)
+
+    def on_timeout(self, timer):
+        if timer != "retry":
+            super().on_timeout(timer)
+        elif self.now_ms < self.retry_until_ms:
+            self.send(self.peers[-1], "RequestVote", **self.asked)
+            self.set_timer("retry", 70)
+
+
 # --- The rest are wrong. ---
 
 

@@ -79,6 +79,12 @@ def test_a_correct_raft_reaches_every_situation_and_passes(name):
                 assert found == (None, "", None), f"{title}, seed 1"
 
 
+def test_a_repeated_vote_request_is_no_timeout():
+    with raft("Retries") as program:
+        outcome = progress.SCHEDULES["late-grant"].play(program, 1, False)
+    assert (outcome.stall, outcome.missed) == (None, "")
+
+
 @pytest.mark.parametrize("name", ["", "NeverBacksUp"])
 def test_a_log_that_an_idle_leader_does_not_repair_is_a_warning(name):
     with raft(name) as program:
