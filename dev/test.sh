@@ -320,6 +320,8 @@ done
 
 setup_build
 mkdir -p "$logs"
+export ELECTIONLAB_TEST_SITE=$root/build/test-site
+rm -rf "$ELECTIONLAB_TEST_SITE"{,.unfinished}
 background=
 trap '[ -z "$background" ] || kill -- "-$background" 2>/dev/null || true' EXIT
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -23,7 +24,12 @@ def build(texts: Path, out: Path) -> subprocess.CompletedProcess[str]:
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    out = tmp_path_factory.mktemp("site")
-    built = build(ROOT, out)
-    assert built.returncode == 0, built.stderr
+    """The built site. The groups of one call of dev/test.sh share it, through a variable."""
+    shared = os.environ.get("ELECTIONLAB_TEST_SITE")
+    out = Path(shared) if shared else tmp_path_factory.mktemp("site") / "html"
+    if not out.exists():
+        unfinished = out.with_suffix(".unfinished")
+        built = build(ROOT, unfinished)
+        assert built.returncode == 0, built.stderr
+        unfinished.rename(out)
     return out
