@@ -273,6 +273,19 @@ void bind_cluster(py::module_& m) {
             "Raises:\n    ValueError: The action is unknown, out of range, or refers to a message "
             "or timer that does not exist. The cluster is unchanged.")
         .def(
+            "_act_after",
+            [](Cluster& c, double ms, const py::dict& action) {
+                const ClusterGuard guard(c);
+                if (ms > 0) {
+                    c.run(c.now() + duration_from_ms(ms, "ms"), 1000, StopWhen::never, {});
+                }
+                c.apply(read_action(c, action));
+                return python_history(c.history_variable());
+            },
+            py::arg("ms"), py::arg("action"),
+            "Runs for a moment, applies an action, and returns the history variable. One call is "
+            "much cheaper than three.")
+        .def(
             "_peek_trace",
             [](const Cluster& c, const std::optional<py::dict>& action) {
                 if (!action) {

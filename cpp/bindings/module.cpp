@@ -15,6 +15,7 @@ PYBIND11_MODULE(_core, m, py::mod_gil_not_used()) {
     b::bind_cluster(m);
     b::bind_trials(m);
     b::bind_policy(m);
+    b::bind_program(m);
     b::bind_math(m);
     b::bind_scenario(m);
     b::bind_session(m);

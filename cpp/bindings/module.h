@@ -14,6 +14,7 @@ void bind_events(pybind11::module_& m);
 void bind_cluster(pybind11::module_& m);
 void bind_trials(pybind11::module_& m);
 void bind_policy(pybind11::module_& m);
+void bind_program(pybind11::module_& m);
 void bind_math(pybind11::module_& m);
 void bind_scenario(pybind11::module_& m);
 void bind_session(pybind11::module_& m);

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     The result of a finished check; see electionlab.check.
@@ -247,6 +247,10 @@ class Cluster:
         Raises:
             ValueError: An argument is unknown or out of range; the message names it.
         """
+    def _act_after(self, ms: typing.SupportsFloat | typing.SupportsIndex, action: dict[str, typing.Any]) -> typing.Any:
+        """
+        Runs for a moment, applies an action, and returns the history variable. One call is much cheaper than three.
+        """
     def _actions_without_effect(self) -> int:
         """
         How many actions have had no effect so far.
@@ -478,6 +482,36 @@ class StopFlag:
         ...
     def set(self) -> None:
         ...
+class StepRecord:
+    """
+    The base of electionlab.programs.replicas.Replicas.
+    """
+    def __init__(self, nodes: typing.SupportsInt | typing.SupportsIndex, recent: typing.SupportsInt | typing.SupportsIndex, judged_fields: dict[str, typing.Any], kinds: tuple[typing.Any, ...]) -> None:
+        ...
+    def _is_usual(self, answer: typing.Any, node: typing.SupportsInt | typing.SupportsIndex) -> bool:
+        ...
+    def forget(self) -> None:
+        """
+        Drops the steps that no cluster needs. Keeping them slows the garbage collector.
+        """
+    @property
+    def _at(self) -> dict[int, typing.Any]:
+        ...
+    @property
+    def _processes(self) -> dict[int, typing.Any]:
+        ...
+    @property
+    def asked(self) -> int:
+        ...
+    @asked.setter
+    def asked(self, arg0: typing.SupportsInt | typing.SupportsIndex) -> None:
+        ...
+    @property
+    def deadline(self) -> float:
+        ...
+    @deadline.setter
+    def deadline(self, arg0: typing.SupportsFloat | typing.SupportsIndex) -> None:
+        ...
 class Session:
     """
     The debugger's session. Use electionlab.debugger.Session instead.
@@ -561,6 +595,10 @@ def draw_distribution(value: typing.Any, size: typing.SupportsInt | typing.Suppo
 def epoch_text(protocol: str, epoch: typing.SupportsInt | typing.SupportsIndex, labels: list[typing.Any]) -> str:
     """
     An epoch as a person reads it, such as '2.1' for a ballot of Paxos.
+    """
+def exchange_at_once(stdin: typing.SupportsInt | typing.SupportsIndex, stdout: typing.SupportsInt | typing.SupportsIndex, line: bytes) -> tuple[int, bytes]:
+    """
+    Sends a line and a newline to a program, unless earlier output is waiting. Returns the number of bytes sent, and the output that has come at once.
     """
 def homework_goals() -> dict[str, typing.Any]:
     """

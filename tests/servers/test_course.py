@@ -13,7 +13,7 @@ import pytest
 
 import electionlab as el
 from electionlab.programs import course, course_probe
-from electionlab.programs.judge import unchecked
+from electionlab.programs.judge import Judge
 from electionlab.programs.process import Process, ProgramError
 from electionlab.programs.program import Program
 
@@ -82,7 +82,7 @@ def test_etcd_behind_the_interface_is_understood_and_its_folder_is_unchanged(
     built = course.build(tmp_path)
     assert (built.notes, built.restarts) == ([], True)
     history, messages = play(built)
-    assert unchecked(history) == {}
+    assert Judge(3).read(history.steps()).gaps == {}
     assert applied(history) == {(2, 11), (4, 12)}
     assert [s.answer["last_log_index"] for s in history.steps() if "value" in s.request] == [2, 4]
     assert {step.answer["role"] for step in history.steps()} == {"follower", "candidate", "leader"}
@@ -100,7 +100,7 @@ def test_etcd_behind_the_interface_is_understood_and_its_folder_is_unchanged(
 def test_indexes_that_skip_no_ops_become_places_in_the_log(tmp_path: Path) -> None:
     built = course.build(variant(LAYOUT, tmp_path, ("countsNoOps = true", "countsNoOps = false")))
     history, _ = play(built)
-    assert unchecked(history) == {}
+    assert Judge(3).read(history.steps()).gaps == {}
     assert applied(history) == {(2, 11), (4, 12)}
 
 

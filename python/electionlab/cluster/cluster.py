@@ -935,7 +935,7 @@ class Cluster(Interventions, _core.Cluster):
             ValueError: There is no such node, or there is no leader.
         """
         fields = self._node_fields(node)
-        if isinstance(self.protocol, UserProtocol):
+        if isinstance(self.protocol, UserProtocol) and not self.protocol._is_program:
             state = self._python_state(node)
             for part, value in state.items():
                 own = by_field(value)

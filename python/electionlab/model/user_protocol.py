@@ -472,7 +472,6 @@ class UserProtocol:
     """
 
     _FAST_ATTRIBUTES = True  # handlers read this object's attributes in every event
-    _CALLED_BY_ENGINE = ("on_message", "on_timer", "on_command", "view", "update_history")
 
     name: str = ""
     title: str = ""
@@ -494,6 +493,8 @@ class UserProtocol:
     agrees_within_ms: float = 60_000.0
 
     _resource: Resource | None = None
+    #: Whether this is a `Program`, whose states and handlers are in C++.
+    _is_program = False
 
     def __init__(self, nodes: NodesArgument) -> None:
         given = read_nodes(nodes, _core.max_nodes)

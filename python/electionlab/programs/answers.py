@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import difflib
-import functools
 import json
-import operator
-from collections.abc import Callable
-from typing import Annotated, Any, Literal
+from typing import Any
 
 from electionlab._util.untrusted import shown
 from electionlab.programs.process import ProgramError
@@ -45,6 +42,12 @@ _FIELDS: dict[str, dict[str, Any]] = {
     "Heartbeat": {"leader_commit": 0},
     "HeartbeatReply": {},
 }
+#: The type of each such field, whatever the kind of the message.
+JUDGED_FIELDS = {"term": int} | {
+    name: int if isinstance(wanted, int) else wanted
+    for fields in _FIELDS.values()
+    for name, wanted in fields.items()
+}
 _MISSING: Any = object()
 
 
@@ -57,71 +60,6 @@ class _FieldError(Exception):
     def inside(self, path: str) -> _FieldError:
         self.path = path + self.path
         return self
-
-
-@functools.cache
-def quick_check(node: int, nodes: int) -> Callable[[dict[str, Any]], bool]:
-    """Returns a test that accepts most answers that `checked_answer` would return unchanged.
-
-    It is faster, but does not say what is wrong. It is not for "save" and "load".
-    """
-    import msgspec
-
-    def record(name: str, required: Any, optional: Any = None, **options: Any) -> Any:
-        fields: Any = [*required.items(), *((*field, None) for field in (optional or {}).items())]
-        return msgspec.defstruct(name, fields, **options)
-
-    def whole(minimum: int, maximum: int = _MAX_COUNT) -> Any:
-        return Annotated[int, msgspec.Meta(ge=minimum, le=maximum)]
-
-    def list_of(item: Any, limit: int) -> Any:
-        return Annotated[list[item], msgspec.Meta(max_length=limit)]
-
-    def dict_of(item: Any) -> Any:
-        return dict[str, item]
-
-    def nested(depth: int) -> Any:
-        scalar = whole(_MIN_INT, _MAX_INT) | float | bool | str | None
-        if not depth:
-            return scalar
-        return scalar | list_of(inner := nested(depth - 1), MAX_APPLIED) | dict_of(inner)
-
-    def field(wanted: Any) -> Any:
-        entry = record("Entry", {"term": whole(0), "value": Any})
-        return {bool: bool, list: list_of(entry, MAX_APPLIED)}.get(wanted) or whole(wanted)
-
-    known: dict[str, dict[str, Any]] = {"PreVote": {}, "PreVoteReply": {}, **_FIELDS}
-    kinds = [
-        record(kind, {"term": whole(0)}, {n: field(w) for n, w in fields.items()},
-               tag=True, tag_field="kind")
-        for kind, fields in known.items()
-    ]  # fmt: skip
-    # A single node has no peer, and so every message of it is left to the full check.
-    peer: Any = Literal[tuple(n for n in range(1, nodes + 1) if n != node) or 0]
-    strict = {"forbid_unknown_fields": True}
-    sent = record("Sent", {"to": peer, "message": functools.reduce(operator.or_, kinds)}, **strict)
-    applied = record("Applied", {"index": whole(1), "value": nested(0)}, **strict)
-    optional = {
-        "leader": whole(1, nodes) | None, "last_log_index": whole(0), "commit_index": whole(0),
-        "send": list_of(sent, MAX_MESSAGES if nodes > 1 else 0), "store": Any,
-        "apply": list_of(applied, MAX_APPLIED),
-        "wake_ms": Annotated[float, msgspec.Meta(ge=-_MAX_MS, le=_MAX_MS)] | None,
-    }  # fmt: skip
-    usual = record("Answer", {"role": Literal[_ROLES], "term": whole(0)}, optional, **strict)
-    # A message may have any further fields. This bounds their numbers and their depth.
-    carried = record("Sent", {"message": dict_of(nested(3))})
-    bounded = record("Bounded", {"send": list_of(carried, MAX_MESSAGES)})
-
-    def is_usual(answer: dict[str, Any]) -> bool:
-        try:
-            msgspec.convert(answer, usual)
-            if "send" in answer:
-                msgspec.convert(answer, bounded)
-        except msgspec.ValidationError:
-            return False
-        return True
-
-    return is_usual
 
 
 def checked_answer(

@@ -12,16 +12,15 @@ the rest. Where a step can be read in several ways, it takes the one that favour
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from electionlab.conformance import rules
 from electionlab.conformance.complete.replay import Replay, Request, Server
 from electionlab.conformance.record import NOBODY, Disk, Log, Message, RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError
-from electionlab.programs.steps import History, Step
+from electionlab.programs.steps import Step
 
 _VOTE_RULES = ("one_vote_per_term", "leader_has_quorum", "vote_for_up_to_date_log")
 _LOG_RULES = (
@@ -36,6 +35,8 @@ CHECKED = (
     "stale_term_rejected", "message_matches_state", "commit_never_decreases", *_VOTE_RULES[:2],
     *_LOG_RULES, *_APPLY_RULES,
 )  # fmt: skip
+#: The name of the rule that a program breaks by crashing.
+NO_CRASH = "no_crash"
 #: The reason for the only gap that a user has asked for.
 ONLY_ELECTS = "the program only elects"
 
@@ -112,6 +113,7 @@ class Judge(Replay):
 
     Attributes:
         gaps: The rules that can no longer be checked in this run, each with the reason.
+        broken: The violation that `read` has found, or None.
     """
 
     def __init__(self, nodes: int, at: Callable[[int], str] = rules.at) -> None:
@@ -124,6 +126,7 @@ class Judge(Replay):
         self._highest_term = 2**64
         self._nodes = {int(name): _Node(server) for name, server in self._servers.items()}
         self.gaps: dict[str, str] = {}
+        self.broken: BrokenRuleError | None = None
         self._line = 0
         #: Whether the logs can be followed.
         self._logs = True
@@ -143,6 +146,15 @@ class Judge(Replay):
         if nodes == 1:
             self._lose_logs("a single node sends no messages")
 
+    def read(self, steps: Iterable[Step]) -> Judge:
+        """Judges the next steps up to the first violation, which becomes `broken`."""
+        try:
+            for step in steps if self.broken is None else ():
+                self.add(step)
+        except BrokenRuleError as broken:
+            self.broken = broken.with_traceback(None)
+        return self
+
     def add(self, step: Step) -> None:
         """Judges the next step.
 
@@ -154,6 +166,8 @@ class Judge(Replay):
             return
         n, answer = self._nodes[step.node], step.answer
         try:
+            if step.crash:
+                raise BrokenRuleError(NO_CRASH, "crashes")
             self._step(n, step.request, answer)
             _check_commit_index(step)
         except BrokenRuleError as broken:
@@ -594,16 +608,6 @@ class Judge(Replay):
                     description = f"applies entry {index} before entry {skipped}"
                     raise BrokenRuleError("applied_in_order", description)
         n.applied, n.ever_applied = index, max(index, n.ever_applied)
-
-
-def unchecked(history: History) -> dict[str, str]:
-    """Returns the rules that the program's messages did not allow to check, with the reasons."""
-    steps = history.steps()
-    judge = Judge(steps[0].request["nodes"])
-    with contextlib.suppress(BrokenRuleError):
-        for step in steps:
-            judge.add(step)
-    return judge.gaps
 
 
 def _whole(fields: _Body, name: str) -> int | None:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from electionlab import _core
 from electionlab._util import system
 from electionlab._util.untrusted import MAX_DEPTH, check_nesting, shown
 
@@ -27,14 +28,14 @@ MAX_STDERR = 32_000_000
 _CHECK_S = 0.1
 #: How often it is measured otherwise. That takes a look at all processes of the machine.
 _ROUTINE_CHECK_S = 1.0
-#: How long an answer is awaited before stderr is read. A wait shorter than the kernel's tick costs
-#: more, because a hardware timer is set for it.
-_SOON_MS = 5
 _CHUNK = 65_536
 _SHOWN_LINES = 25
 _ADVICE = "print debugging output to stderr, because stdout is only for the answers"
 _AS_SQUARE = bytes.maketrans(b"{}", b"[]")
 _NOT_BRACKETS = bytes(set(range(256)) - set(b"[]{}"))
+
+#: How many bytes of a request have been sent, and the output since then.
+Begun = tuple[int, bytes]
 
 
 class ProgramError(RuntimeError):
@@ -64,6 +65,11 @@ class Process:
         timeout_s: How long one answer may take, in real seconds.
         memory_mb: How much resident memory the process and its descendants may use together.
 
+    Attributes:
+        pipes: The non-blocking descriptors of its standard input, output and error.
+        request: The last request, which errors quote.
+        check_at: The value of `time.monotonic` after which `ask` measures the memory again.
+
     Raises:
         ProgramError: The program cannot be started.
     """
@@ -82,43 +88,39 @@ class Process:
             why = _why_not_started(command[0], error)
             raise ProgramError("start", f"cannot start {shown(command[0])}: {why}") from None
         self._timeout_s, self._memory_mb = timeout_s, memory_mb
-        self._stdin, self._stdout, self._stderr = self._family.pipes
-        self._answers = select.poll()
-        self._answers.register(self._stdout, select.POLLIN)
-        self._check_at = time.monotonic() + _ROUTINE_CHECK_S
-        self._request = self._stderr_tail = b""
+        self._stdin, self._stdout, self._stderr = self.pipes = tuple(self._family.pipes)
+        self.check_at = time.monotonic() + _ROUTINE_CHECK_S
+        self.request = self._stderr_tail = b""
 
-    def ask(self, line: bytes) -> dict[str, Any]:
+    def ask(self, line: bytes, begun: Begun | None = None) -> dict[str, Any]:
         """Sends a request, which has no newline, and returns the JSON object of the answer.
+
+        Args:
+            line: The request.
+            begun: What has been exchanged so far, if the caller has begun.
 
         Raises:
             ProgramError: The program misbehaves.
         """
-        return self.parsed(self.exchange(line))
-
-    def exchange(self, line: bytes) -> bytes:
-        """Like `ask`, but returns the answer's line, which is yet to be `parsed`."""
         try:
             if self._family.is_closed:
                 raise ValueError("the process has been closed")
-            if self._request and self._answers.poll(0) and (late := _read(self._stdout)):
+            sent, output = begun or _core.exchange_at_once(self._stdin, self._stdout, line)
+            if self.request and not sent and (late := _read(self._stdout)):
                 raise self._extra_output(late)
-            self._request = line
-            unsent = self._write(line + b"\n")
-            # Most answers come at once. Debugging output can wait in its pipe, where it is free.
-            output = _read(self._stdout) if not unsent and self._answers.poll(_SOON_MS) else b""
-            if not output.endswith(b"\n"):
-                output = self._wait_for_line(unsent, output)
+            self.request = line
+            if b"\n" not in output:
+                output = self._wait_for_line((line + b"\n")[sent:], output)
             first, _, extra = output.partition(b"\n")
+            answer = self._parsed(first)  # debugging output before the answer is the likelier fault
             if extra:
-                self.parsed(first)  # debugging output before the answer is the more likely fault
                 raise self._extra_output(extra)
-            if time.monotonic() > self._check_at:
+            if time.monotonic() > self.check_at:
                 self._check_memory()
         except BaseException:
             self.close()
             raise
-        return first
+        return answer
 
     def close(self) -> None:
         """Kills the process and everything that it has started."""
@@ -183,11 +185,11 @@ class Process:
         return bytes(output)
 
     def _check_memory(self) -> None:
-        self._check_at = time.monotonic() + _ROUTINE_CHECK_S
+        self.check_at = time.monotonic() + _ROUTINE_CHECK_S
         if self._family.used_memory() > self._memory_mb * 1_000_000:
             raise self._failed("memory", f"used more than {self._memory_mb} MB of memory")
 
-    def parsed(self, line: bytes) -> dict[str, Any]:
+    def _parsed(self, line: bytes) -> dict[str, Any]:
         """Returns the JSON object in the line of the last answer, or raises ProgramError."""
         try:
             _check_nesting(line)
@@ -200,12 +202,12 @@ class Process:
             why = _ADVICE
         raise self.error(
             "output",
-            f"the program answered {_quoted(self._request)} with a line that is not a JSON object, "
+            f"the program answered {_quoted(self.request)} with a line that is not a JSON object, "
             f"'{_quoted(line)}': {why}",
         )
 
     def _failed(self, kind: str, what: str, advice: str = "") -> ProgramError:
-        request = _quoted(self._request)
+        request = _quoted(self.request)
         return self.error(kind, f"the program {what} when it was asked {request}{advice}")
 
     def _extra_output(self, extra: bytes) -> ProgramError:

@@ -18,7 +18,7 @@ from electionlab.model.network import Link, Machine, Network
 from electionlab.programs import timer_rules
 from electionlab.programs.program import Program
 from electionlab.programs.replicas import NotRepeatableError
-from electionlab.programs.schedule import Outcome, Schedule, Stall
+from electionlab.programs.schedule import Outcome, Schedule, Stall, judged_afterwards
 
 RULES = {
     "majority_elects": "Any majority of nodes that can reach each other elects a leader.",
@@ -94,8 +94,8 @@ def _names(nodes: Sequence[int]) -> str:
 class _Run:
     """One timed run. Its methods raise `_EndOfRunError` as soon as a rule is broken."""
 
-    def __init__(self, program: Program, seed: int, record: bool, patience: int) -> None:
-        self.timeout_ms = ms = timer_rules.timeouts(program).longest_ms
+    def __init__(self, program: Program, seed: int, record: bool, patience: int, ms: float) -> None:
+        self.timeout_ms = ms
         self.seed, self.patience = seed, patience
         self.nodes = list(range(1, program.nodes + 1))
         self.draw = random.Random(f"checks {seed}")
@@ -191,11 +191,11 @@ class _Run:
         if isinstance(target, int):
             return target
         for _ in range(150):
-            leader = self.leader(self.nodes)
+            leader = self.cluster._leader_id
             if leader and (target == "leader" or self.term(leader) > self.hit_term):
                 break
             self.run_for(0.01)
-        return leader
+        return leader or None
 
     def inject(self, fault: _Fault) -> None:
         cluster, ms = self.cluster, fault.size * self.timeout_ms
@@ -347,11 +347,16 @@ class _Run:
 def _outcome(
     program: Program, seed: int, record: bool, faults: Sequence[_Fault], patience: int
 ) -> Outcome:
-    run = _Run(program, seed, record, patience)
-    try:
-        return Outcome(run.cluster, warning=run.play(faults))
-    except _EndOfRunError as end:
-        return Outcome(run.cluster, end.stall, end.missed)
+    timeout_ms = timer_rules.timeouts(program).longest_ms
+
+    def once() -> Outcome:
+        run = _Run(program, seed, record, patience, timeout_ms)
+        try:
+            return Outcome(run.cluster, warning=run.play(faults))
+        except _EndOfRunError as end:
+            return Outcome(run.cluster, end.stall, end.missed)
+
+    return judged_afterwards(program, record, once)
 
 
 def _play(program: Program, seed: int, record: bool, faults: Sequence[_Fault]) -> Outcome:

@@ -2,27 +2,20 @@
 
 from __future__ import annotations
 
-import collections
-import math
 import time
-import weakref
 from collections.abc import Callable
 from typing import Any
 
+from electionlab import _core
 from electionlab._util.untrusted import shown
-from electionlab.programs.answers import checked_answer, quick_check
-from electionlab.programs.process import Process, ProgramError, line_of
+from electionlab.programs.answers import JUDGED_FIELDS, checked_answer
+from electionlab.programs.process import Begun, Process, ProgramError, line_of
 from electionlab.programs.steps import Step
 
 #: How many recent steps are kept although no cluster needs them. Shrinking reuses their answers.
 _RECENT = 20_000
 #: How often a program is given to reach an earlier state again.
 _ATTEMPTS = 3
-#: A step's key is the Karp-Rabin fingerprint of its requests, modulo this random prime.
-_PRIME = 3_020_429_741_292_301_427
-#: How many validated answers are kept, and how many bytes each may have. Most answers are repeats.
-_KNOWN_ANSWERS, _KNOWN_BYTES = 2000, 1000
-_USUAL_REQUESTS = ("message", "timer", "propose")
 
 
 class NotRepeatableError(ValueError):
@@ -33,8 +26,11 @@ class OutOfTimeError(Exception):
     """Raised for a request after `Replicas.deadline`."""
 
 
-class Replicas:
+class Replicas(_core.StepRecord):
     """Answers requests from the record of earlier steps, and asks the program for new ones.
+
+    The base class has the record. It also asks a process that is in the right state, as long as the
+    answer comes at once and is a usual one. This class does all the rest.
 
     Attributes:
         asked: How many requests the program has answered.
@@ -44,102 +40,60 @@ class Replicas:
         difference: The first sign that the program does not repeat itself, or "".
     """
 
-    def __init__(self, launch: Callable[[], Process], nodes: int) -> None:
+    def __init__(self, launch: Callable[[], Process], nodes: int, kinds: tuple[str, ...]) -> None:
+        super().__init__(nodes, _RECENT, JUDGED_FIELDS, kinds)
         self._launch, self._nodes = launch, nodes
-        # A WeakValueDictionary costs several times as much for each step.
-        self._steps: dict[int, weakref.ref[Step]] = {}
-        self._sweep_at = 2 * _RECENT
-        self._answers: dict[tuple[int, str, bytes], dict[str, Any]] = {}
-        self._recent: collections.deque[Step] = collections.deque(maxlen=_RECENT)
-        self._processes: dict[int, Process] = {}
-        #: The step after which each node's process is.
-        self._at: dict[int, Step] = {}
-        self.asked = self.launched = 0
-        self.deadline = math.inf
+        self.launched = 0
         self.election_only = False
         self.difference = ""
 
-    def named(self, key: int) -> Step | None:
-        """Returns the step that a node's state names, or None for the key 0."""
-        if not key:
-            return None
-        if (step := self._steps[key]()) is None:
-            raise KeyError(key)
-        return step
-
-    def step(self, node: int, before: Step | None, request: dict[str, Any]) -> Step:
+    def _new_step(
+        self, key: int, before: Step | None, node: int, request: dict[str, Any], begun: Begun | None
+    ) -> Step:
         """Returns the step that follows ``before`` if the node gets this request.
 
         Raises:
             ProgramError: The program misbehaves. A crash after its first start is a step instead.
             NotRepeatableError: The program does not reach ``before`` again.
         """
-        line = line_of(request)
-        earlier = before.key << 8 * len(line) if before else 0
-        key = (earlier + int.from_bytes(line, "big")) % _PRIME
-        step = self._steps[key]() if key in self._steps else None
-        if step is None:
-            if before is None or self._at.get(node) is not before:
-                self._return_to(node, before)
-            try:
-                answer = self._ask(node, request, line)
-                step = self._at[node] = Step(key, before, node, request, answer)
-            except BaseException as error:
-                self.close(node)
-                first = before is None and request["stored"] is None
-                if first or not (isinstance(error, ProgramError) and error.kind == "crash"):
-                    raise
-                last = {"role": "follower", "term": before.answer["term"] if before else 0}
-                step = Step(key, before, node, request, last, str(error))
-            self._steps[key] = weakref.ref(step)
-            if len(self._steps) > self._sweep_at:
-                self._sweep()
-        self._recent.append(step)
+        if not begun and (before is None or self._at.get(node) is not before):
+            self._return_to(node, before)
+        try:
+            answer = self._ask(node, request, begun)
+            step = self._at[node] = Step(key, before, node, request, answer)
+        except BaseException as error:
+            self.close(node)
+            first = before is None and request["stored"] is None
+            if first or not (isinstance(error, ProgramError) and error.kind == "crash"):
+                raise
+            last = {"role": "follower", "term": before.answer["term"] if before else 0}
+            step = Step(key, before, node, request, last, str(error))
         return step
 
-    def forget(self) -> None:
-        """Drops the steps that no cluster needs. Keeping them slows the garbage collector."""
-        self._recent.clear()
-        self._sweep()
-
-    def _sweep(self) -> None:
-        self._steps = {key: alive for key, alive in self._steps.items() if alive()}
-        self._sweep_at = 2 * max(_RECENT, len(self._steps))
-
-    def _ask(self, node: int, request: dict[str, Any], line: bytes = b"") -> dict[str, Any]:
+    def _ask(
+        self, node: int, request: dict[str, Any], begun: Begun | None = None
+    ) -> dict[str, Any]:
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
         if node not in self._processes:
             self._processes[node] = self._launch()
             self.launched += 1
         self.asked += 1
-        process = self._processes[node]
-        output = process.exchange(line or line_of(request))
-        key = node, request["op"], output
-        if (answer := self._answers.get(key)) is None:
-            answer = self._validated(process, output, node, request)
-            if len(self._answers) >= _KNOWN_ANSWERS:
-                self._answers.clear()
-            if len(output) <= _KNOWN_BYTES and request["op"] != "start":
-                self._answers[key] = answer
-        return answer
-
-    def _validated(
-        self, process: Process, output: bytes, node: int, request: dict[str, Any]
-    ) -> dict[str, Any]:
-        answer = process.parsed(output)
-        if request["op"] in _USUAL_REQUESTS and quick_check(node, self._nodes)(answer):
-            return answer
-        try:
-            checked_answer(answer, request, node, self._nodes)
-        except ProgramError as error:
-            raise process.error(error.kind, str(error)) from None
+        process: Process = self._processes[node]
+        answer = process.ask(line_of(request), begun)
+        if request["op"] == "save" or not self._is_usual(answer, node):
+            try:
+                checked_answer(answer, request, node, self._nodes)
+            except ProgramError as error:
+                raise process.error(error.kind, str(error)) from None
         if self.election_only and request["op"] == "start":
             answer["election_only"] = True
         return answer
 
     def _return_to(self, node: int, target: Step | None) -> None:
         """Brings the node's process to the state after ``target``, or makes it ready to start."""
+        if node not in self._at:
+            self.close(node)  # Ctrl-C may have interrupted a request
         try:
             if target is None:
                 self._reset(node)

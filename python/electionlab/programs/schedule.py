@@ -42,6 +42,29 @@ class Outcome(NamedTuple):
     shrink: Callable[[Callable[[], bool]], Outcome] | None = None
 
 
+def judged_afterwards(program: Program, record: bool, play: Callable[[], Outcome]) -> Outcome:
+    """Returns ``play()``, which must make one cluster and stop at its first violation.
+
+    Judging a whole run at once takes half the time, and most runs break no rule. So a run that is
+    not recorded is first played without the judge. If it breaks a rule, it is played again, from
+    the known answers.
+    """
+    if not record:
+        program.judges_at_once = False
+        try:
+            outcome = play()
+            if not program._judge(outcome.cluster.history).broken:
+                return outcome
+        except Exception:
+            # The error counts only if no violation came before it. Its traceback has the cluster.
+            cluster = program.playing()
+            if not (cluster and cluster.history and program._judge(cluster.history).broken):
+                raise
+        finally:
+            program.judges_at_once = True
+    return play()
+
+
 class Schedule(NamedTuple):
     """A way to test a program.
 

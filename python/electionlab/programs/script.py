@@ -11,12 +11,11 @@ import weakref
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
-from electionlab import _core
 from electionlab.checker.counterexample import NEVER_MS
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
 from electionlab.programs.program import Program
-from electionlab.programs.schedule import Outcome
+from electionlab.programs.schedule import Outcome, judged_afterwards
 from electionlab.programs.steps import History
 
 #: Longer than any sensible election timeout.
@@ -102,7 +101,7 @@ class Script:
         for _ in self.nodes:
             self.cluster.step()
         self.history: History = self.cluster.history
-        self._now_ms = self.cluster.now
+        self._act_after = self.cluster._act_after
         self._collect(None, None)
 
     # --- what the nodes say ---
@@ -170,13 +169,8 @@ class Script:
         return self._act({"action": "command", "node": node, "command": command, "fields": fields})
 
     def _act(self, action: dict[str, Any], cause: Sent | None = None) -> list[Sent]:
-        cluster, before = self.cluster, self.history
-        # Cluster.act and Cluster.run look for a user's mistakes, which costs more than the step.
-        if self.step_ms:
-            self._now_ms += self.step_ms
-            _core.Cluster._run_engine(cluster, self._now_ms, 1000, "never", None, True, None, None)
-        _core.Cluster.act(cluster, action)
-        self.history = _core.Cluster._history(cluster)
+        before = self.history
+        self.history = self._act_after(self.step_ms, action)
         sent = self._collect(before, cause)
         if self.history.broken:
             raise ViolationError
@@ -415,7 +409,7 @@ def scripted(
 ) -> Callable[[Program, int, bool], Outcome]:
     """Turns a function that takes a `Script` into the ``play`` of a `Schedule`."""
 
-    def play(program: Program, seed: int, record: bool) -> Outcome:
+    def once(program: Program, seed: int, record: bool) -> Outcome:
         script = Script(program, seed, record, step_ms)
         try:
             return schedule(script) or Outcome(script.cluster)
@@ -423,5 +417,8 @@ def scripted(
             return Outcome(script.cluster)
         except MissedError as missed:
             return Outcome(script.cluster, missed=str(missed))
+
+    def play(program: Program, seed: int, record: bool) -> Outcome:
+        return judged_afterwards(program, record, lambda: once(program, seed, record))
 
     return play

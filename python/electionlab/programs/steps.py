@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 from electionlab.conformance.rules import BrokenRuleError
@@ -13,7 +14,7 @@ class Step:
     A process cannot be copied, so the steps since its start stand for its state.
 
     Attributes:
-        key: A hash of all requests since the start, which a node's memory holds.
+        key: A hash of all requests since the start.
         before: The previous step of the same process, or None if this step starts it.
         node: The node's number, from 1.
         request: The request, as docs/reference/line_protocol.md describes it.
@@ -46,6 +47,20 @@ class Step:
             and (answer is before.answer or answer == before.answer)
             and not (crash or answer.get("send") or answer.get("apply"))
         )
+
+    def stored(self) -> str:
+        """Describes what the answer stores, for the debugger."""
+        return _outline(self.answer["store"])
+
+
+def _outline(stored: Any) -> str:
+    """Describes a value without the cost of writing out a whole log."""
+    if isinstance(stored, dict):
+        fields = itertools.islice(stored.items(), 8)
+        return ", ".join(f"{name:.20} {_outline(value):.60}" for name, value in fields)
+    if isinstance(stored, list):
+        return f"of length {len(stored)}"
+    return f"{stored:.20}..." if isinstance(stored, str) and stored[20:] else f"{stored!s:.20}"
 
 
 class History:

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from electionlab._util.untrusted import shown
-from electionlab.conformance.rules import BrokenRuleError
 from electionlab.programs.judge import Judge
 from electionlab.programs.steps import History, Step
 
@@ -48,13 +47,9 @@ class Story:
 
     def violation(self) -> str:
         """Judges the run again, so that its violation is described by the steps of this story."""
-        judge = Judge(self._steps[0].request["nodes"], self.at)
-        try:
-            for step in self._steps:
-                judge.add(step)
-        except BrokenRuleError as broken:
-            return f"{self.at(broken.line)}, node {broken.server} {broken.description}"
-        raise AssertionError("the run breaks no rule")
+        broken = Judge(self._steps[0].request["nodes"], self.at).read(self._steps).broken
+        assert broken is not None
+        return f"{self.at(broken.line)}, node {broken.server} {broken.description}"
 
 
 def is_idle(step: Step) -> bool:

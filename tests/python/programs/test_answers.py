@@ -6,8 +6,9 @@ import itertools
 
 import pytest
 
+import electionlab as el
 from electionlab.model.user_protocol import plain
-from electionlab.programs.answers import MAX_MESSAGES, MAX_NESTING, checked_answer, quick_check
+from electionlab.programs.answers import MAX_MESSAGES, MAX_NESTING, checked_answer
 from electionlab.programs.process import ProgramError
 
 START = {"op": "start", "now_ms": 0.0}
@@ -131,13 +132,12 @@ def test_any_value_in_any_place_is_refused_or_fits_the_engine(value):
         plain(answer | {"store": None})
 
 
-@pytest.mark.needs("posix")
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_the_quick_check_accepts_only_what_the_full_one_leaves_unchanged(nodes):
+def test_the_quick_check_in_cpp_accepts_only_what_the_full_one_leaves_unchanged(nodes):
     usual = {k: v for k, v in FULL.items() if k not in ("tick_ms", "offers", "election_only")}
-    usual = copy.deepcopy(BASE | usual)
+    usual = copy.deepcopy(BASE | usual | {"store": [1]})
     usual["send"] += sending("RequestVoteReply", term=3, vote_granted=True)["send"]
-    is_usual = quick_check(1, nodes)
+    is_usual = functools.partial(el.Program(["none"], nodes)._replicas._is_usual, node=1)
     assert is_usual(usual) == (nodes == 3)
     missing = object()
     values = [missing, None, True, -2, -1, 0, 1, 4, 2**62 + 1, 2**63, 0.5, 1e13, "", "RequestVote",

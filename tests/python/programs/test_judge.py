@@ -14,7 +14,7 @@ import pytest
 
 from electionlab.conformance.rules import BrokenRuleError
 from electionlab.programs import story
-from electionlab.programs.judge import CHECKED, Judge, unchecked
+from electionlab.programs.judge import CHECKED, Judge
 from electionlab.programs.steps import History, Step
 
 Body = dict[str, Any]
@@ -223,15 +223,15 @@ def test_a_violation_quotes_the_programs_own_text_unchanged(run: Run) -> None:
 @pytest.mark.parametrize("name", ALLOWED)
 def test_what_is_odd_but_safe_is_allowed(run: Run, name: str) -> None:
     ALLOWED[name](run)
-    assert unchecked(run.history) == {}
+    assert run.judge.gaps == {}
 
 
 def test_without_log_fields_only_the_applied_values_are_compared() -> None:
     run = Run()
     run.elects(1, 2, {"kind": "RequestVote", "term": 1})
     run.applies(1, (1, 7))
-    assert "log_matching" in unchecked(run.history)
-    assert "state_machine_safety" not in unchecked(run.history)
+    assert "log_matching" in run.judge.gaps
+    assert "state_machine_safety" not in run.judge.gaps
     with pytest.raises(BrokenRuleError) as caught:
         run.applies(2, (1, 8))
     assert caught.value.rule == "state_machine_safety"
@@ -248,7 +248,7 @@ def test_only_unknown_messages_excuse_a_leader_without_votes_or_copies(unknown_k
         if unknown_kinds:
             run.says(1, {"kind": "Gossip"})
             run.says(1, **answer)
-            assert rule in unchecked(run.history)
+            assert rule in run.judge.gaps
         else:
             with pytest.raises(BrokenRuleError) as caught:
                 run.says(1, **answer)
@@ -260,7 +260,7 @@ def test_a_late_reply_is_reported_as_a_gap(run: Run) -> None:
     run.gets(3, 2, ask(2, 2, 1), term=2)
     run.says(3, vote := {"kind": "RequestVoteReply", "term": 2, "vote_granted": True})
     run.gets(2, 3, vote, role="leader")
-    assert "leader_has_quorum" in unchecked(run.history)
+    assert "leader_has_quorum" in run.judge.gaps
 
 
 def storm(raft: type, seed: int, steps: int, nodes: int = 3, bare: bool = True) -> None:

@@ -2,6 +2,7 @@
 
 import contextlib
 import gc
+import os
 import pickle
 import sys
 from pathlib import Path
@@ -9,9 +10,11 @@ from pathlib import Path
 import pytest
 
 import electionlab as el
+from electionlab._util import system
 from electionlab.programs import replicas
 from electionlab.programs.process import Process, ProgramError
 from electionlab.programs.replicas import NotRepeatableError
+from electionlab.programs.script import scripted
 
 pytestmark = pytest.mark.needs("posix")
 
@@ -46,13 +49,16 @@ def counter():
 @pytest.fixture
 def asked(monkeypatch):
     """Records each request that reaches a process, as (process, op)."""
-    found, ask = [], Process.exchange
+    found, ask = [], Process.ask
 
-    def recording(self, line):
+    def recording(self, line, begun=None):
         found.append((self, line.split(b'"')[3].decode()))
-        return ask(self, line)
+        answer = ask(self, line, begun)
+        self.check_at = 0  # so that the next request comes here too, and not only to C++
+        return answer
 
-    monkeypatch.setattr(Process, "exchange", recording)
+    monkeypatch.setattr(Process, "ask", recording)
+    monkeypatch.setattr(Process, "_check_memory", lambda self: None)
     return found
 
 
@@ -165,6 +171,15 @@ def test_a_soak_proposes_values_and_finds_nothing(raft, asked):
     soak = el.studies.soak(raft, faults=1, seed=1, progress=False)
     assert (soak.broken, soak.runs, soak.bound_ms) == (0, 1, raft.agrees_within_ms)
     assert "propose" in {op for _, op in asked}
+
+
+@pytest.mark.slow
+def test_the_leader_writes_to_a_resource(raft):
+    cluster = el.Cluster(raft, resource=el.Resource(), seed=1)
+    leader = cluster.run_until_leader().node
+    cluster.run_for(500)
+    assert cluster.node(leader).role == "leader"
+    assert "WriteReply" in "".join(cluster.trace.lines())
 
 
 @pytest.mark.slow
@@ -322,6 +337,103 @@ def test_other_misbehavior_is_raised_with_the_stderr(counter, change, kind):
     with pytest.raises(ProgramError, match="lastwords") as caught:
         el.Cluster(program, seed=1).run_for(100)
     assert caught.value.kind == kind
+
+
+@pytest.mark.parametrize(
+    ("output", "fact"),
+    [
+        (r'{"role":"follower","term":0}\n{}', "second line"),
+        ('{"role":"follower","term":0', "not a JSON object"),
+        ('{"role":"follower","term":0,"store":' + "[" * 60 + "]" * 60 + "}", "deeper"),
+        ('{"a":' + "[" * 9999, "deeper"),
+    ],
+    ids=["two lines", "cut off", "deep", "very deep"],
+)
+def test_a_wrong_line_after_right_ones_is_explained(output, fact):
+    right = """read _; echo '{"role":"follower","term":0}'"""
+    script = f"{right}; {right}; {right}; read _; printf '{output}\\n'; sleep 60"
+    with el.Program(["sh", "-c", script], 1) as program:
+        with pytest.raises(ProgramError, match=fact) as caught:
+            el.Cluster(program, seed=1).run_for(100)
+        assert '"now_ms":30.0' in str(caught.value)
+
+
+def test_a_late_extra_line_is_blamed_on_the_request_before(tmp_path):
+    go, done = tmp_path / "go", tmp_path / "done"
+    os.mkfifo(go)
+    os.mkfifo(done)
+    answer = """echo '{"role":"follower","term":0}'"""
+    script = f"read _; {answer}; read _; {answer}; cat '{go}'; {answer}; : > '{done}'; sleep 60"
+    with el.Program(["sh", "-c", script], 1) as program:
+        cluster = el.Cluster(program, seed=1)
+        cluster.run_for(15)
+        go.write_text("")
+        done.read_text()
+        with pytest.raises(ProgramError, match=r'second line.*"now_ms":10\.0'):
+            cluster.run_for(10)
+
+
+def test_the_memory_is_measured_although_all_answers_are_usual(counter, monkeypatch):
+    program = counter()
+    cluster = el.Cluster(program, seed=1)
+    cluster.run_for(35)
+    program._replicas._processes[1].check_at = 0
+    monkeypatch.setattr(system.ProcessFamily, "used_memory", lambda self: 10**10)
+    with pytest.raises(ProgramError, match="memory"):
+        cluster.run_for(10)
+
+
+@pytest.mark.parametrize("then", ["", "if count == 20: answer['role'] = 'king'"])
+def test_a_run_that_is_judged_afterwards_ends_at_its_violation(counter, then):
+    def schedule(script):
+        script.wait(1, 50)
+        script.wait(1, 500)
+
+    program = counter(f"answer['term'] = int(count == 2)\n{then}")
+    history = scripted(schedule)(program, 1, False).cluster.history
+    assert (history.broken.rule, history.length) == ("term_never_decreases", 6)
+
+
+def test_waits_add_up_without_rounding_errors(counter):
+    cluster = el.Cluster(counter("if op == 'start': answer['wake_ms'] = 0.8"), seed=1)
+    cluster.step()
+    cluster.command(1, "Wait", ms=0.7)
+    cluster.command(1, "Wait", ms=0.1)
+    assert timer_times(cluster) == [0.8]
+
+
+def test_a_run_goes_on_after_ctrl_c_during_a_request(counter, monkeypatch):
+    offers = "if op == 'start': answer['offers'] = ['save']"
+    program = counter(f"{offers}\nif op == 'propose': __import__('time').sleep(0.05)")
+    cluster = el.Cluster(program, seed=1)
+    cluster.run_for(25)
+    cluster.fork().run_for(10)
+    cluster.propose(1, node=1)  # this saves a state
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr(replicas.Replicas, "_new_step", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            cluster.fork().propose(2, node=1)
+    cluster.propose(3, node=1)
+    assert count(cluster) == 4
+
+
+def test_a_node_shows_its_state_and_refuses_wrong_commands(counter):
+    change = "if count == 2: answer.update(store={'log': [1, 2]}, commit_index=0)"
+    cluster = el.Cluster(counter(change), seed=1)
+    cluster.run_for(35)
+    node = cluster.node(1)
+    assert (node["content"], node["last_log_index"], node["wake_ms"]) == ("log of length 2", 3, 40)
+    assert node["commit_index"] == 0
+    with pytest.raises(ValueError, match=r"^value=0"):
+        cluster.command(1, "Propose", value=0)
+    with pytest.raises(ValueError, match=r"^ms="):
+        cluster.command(1, "Wait")
+    cluster.crash(1)
+    assert cluster.node(1).memory is None
 
 
 def test_the_processes_end_when_the_program_is_no_longer_used(asked):
