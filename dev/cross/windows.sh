@@ -70,7 +70,8 @@ add_windows_test_packages() {
     local packages=$tools/windows-$2-tests/site-packages
     [ -d "$packages" ] || rm -f "$venv/.done-windows-$2"
     once "windows-$2" unpack_for_windows "$2" "$packages" pytest pytest-timeout pytest-xdist \
-        hypothesis jsonschema matplotlib pandas scipy tomli pyarrow distributed loky anywidget networkx
+        hypothesis jsonschema matplotlib pandas scipy tomli pyarrow distributed loky anywidget \
+        networkx kazoo
     echo "Z:$packages" >"$1/Lib/site-packages/test-packages.pth"
 }
 
