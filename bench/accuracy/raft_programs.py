@@ -43,7 +43,7 @@ ETCD_BUGS = [
 #: These do harm only if a follower accepts an append and still has stale entries after it. Without
 #: pre-votes, etcd's leader sends no such append; docs/validation/test_raft.md says why.
 NEED_PRE_VOTE = ("whole log acknowledged", "commit beyond the new entries")
-PARTS = ("program", "engine", "judge", "driver")
+PARTS = ("program", "judge", "driver and engine")
 SEED = int(os.environ.get("SEED", "0"))
 
 
@@ -75,17 +75,15 @@ def behind_the_course(_: str) -> Path:
 
 
 def _part(frame: FrameType | None) -> str:
-    """Returns the part of the lab that is running. What is neither engine nor judge is driver."""
+    """Returns the part of the lab that is running. Samples cannot tell driver from engine."""
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
         if module.startswith(("electionlab.conformance", "electionlab.programs.judge")):
             return "judge"
-        if module.startswith(("electionlab.cluster", "electionlab.model")):
-            return "engine"
         if module.startswith("electionlab.programs"):
             break
         frame = frame.f_back
-    return "driver"
+    return "driver and engine"
 
 
 def timed(program: Any, **options: Any) -> tuple[RaftTest, float, list[float]]:
