@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from electionlab.logs.lines import first_time
+from electionlab.tools.logs.lines import first_time
 
 LOGS = Path(__file__).parents[1] / "tests/data/logs"
 #: For each kind of trouble, the capture and the lines that are repeated.

@@ -342,7 +342,8 @@ setup_go() {
 
 # ZooKeeper's jars come from Maven Central, with Ivy or Maven.
 setup_zookeeper() {
-    local missing=() install=("$venv/bin/python" python/electionlab/real/harness/install.py zookeeper)
+    local missing=() install=("$venv/bin/python" -m electionlab.real.harness.install zookeeper)
+    setup_package
     command -v java >/dev/null || missing+=(default-jre-headless)
     [ -e /usr/share/java/ivy.jar ] || command -v mvn >/dev/null || missing+=(ivy)
     command -v openssl >/dev/null || missing+=(openssl)

@@ -17,12 +17,12 @@ import numpy as np
 from scipy import stats
 
 import electionlab as el
-from electionlab.advice.costs import HOURS_PER_MONTH
-from electionlab.advice.systems import SYSTEMS
 from electionlab.plot import style
 from electionlab.plot.layout import fit
 from electionlab.sweeps.estimates import Estimate, estimate
 from electionlab.sweeps.failover import LOOPBACK
+from electionlab.tools.advise.costs import HOURS_PER_MONTH
+from electionlab.tools.advise.systems import SYSTEMS
 
 MEASURED = Path(__file__).parent / "data/advice"
 ETCD = json.loads((MEASURED / "etcd.json").read_text())

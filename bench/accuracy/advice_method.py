@@ -13,10 +13,10 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import electionlab as el
-from electionlab.advice.conditions import Conditions, Stalls, Time, place_members
-from electionlab.advice.costs import HOURS_PER_MONTH, Costs
-from electionlab.advice.systems import SYSTEMS
 from electionlab.sweeps.failover import LOOPBACK
+from electionlab.tools.advise.conditions import Conditions, Stalls, Time, place_members
+from electionlab.tools.advise.costs import HOURS_PER_MONTH, Costs
+from electionlab.tools.advise.systems import SYSTEMS
 
 
 class Case(NamedTuple):

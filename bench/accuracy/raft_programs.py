@@ -27,12 +27,12 @@ from typing import Any
 import conformance
 
 import electionlab as el
-from electionlab.programs import course
-from electionlab.programs.process import ProgramError
-from electionlab.programs.result import RaftTest
-from electionlab.programs.run import SCHEDULES
+from electionlab.tools.test_raft import course
+from electionlab.tools.test_raft.process import ProgramError
+from electionlab.tools.test_raft.result import RaftTest
+from electionlab.tools.test_raft.run import SCHEDULES
 
-RAFT = Path(__file__).parents[2] / "tests/python/programs/raft.py"
+RAFT = Path(__file__).parents[2] / "tests/python/tools/test_raft/raft.py"
 BUGS, VARIANTS = map(runpy.run_path(str(RAFT)).get, ["BUGS", "VARIANTS"])
 #: The line protocol has no changes of members, which two of the bugs need.
 ETCD_BUGS = [
@@ -78,9 +78,9 @@ def _part(frame: FrameType | None) -> str:
     """Returns the part of the lab that is running. Samples cannot tell driver from engine."""
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
-        if module.startswith(("electionlab.conformance", "electionlab.programs.judge")):
+        if module.startswith(("electionlab.tools.conform", "electionlab.tools.test_raft.judge")):
             return "judge"
-        if module.startswith("electionlab.programs"):
+        if module.startswith("electionlab.tools.test_raft"):
             break
         frame = frame.f_back
     return "driver and engine"

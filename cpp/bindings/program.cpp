@@ -336,7 +336,8 @@ class ProgramProtocol final : public DeclaredInPython {
                            offsetof(ProgramState, memory)),
           shared_{program.attr("_replicas"), program.attr("_replicas").cast<StepRecord&>(),
                   describe(), program.attr("messages")},
-          history_class_(py::module_::import("electionlab.programs.steps").attr("History")) {}
+          history_class_(py::module_::import("electionlab.tools.test_raft.steps").attr("History")) {
+    }
 
     void initial_disk(void* disk, const void* options, NodeId node, NodeId) const override {
         empty_disk(disk, options, node);

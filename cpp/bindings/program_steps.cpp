@@ -122,7 +122,7 @@ StepRecord::StepRecord(NodeId nodes, std::size_t recent, py::dict judged_fields,
       nodes_(nodes),
       judged_fields_(std::move(judged_fields)),
       kinds_(std::move(kinds)),
-      step_class_(py::module_::import("electionlab.programs.steps").attr("Step")),
+      step_class_(py::module_::import("electionlab.tools.test_raft.steps").attr("Step")),
       monotonic_(py::module_::import("time").attr("monotonic")),
       max_recent_(recent),
       drop_at_(2 * recent),
@@ -289,7 +289,8 @@ void bind_program(py::module_& m) {
         py::arg("stdin"), py::arg("stdout"), py::arg("line"),
         "Sends a line and a newline to a program, unless earlier output is waiting. Returns the "
         "number of bytes sent, and the output that has come at once.");
-    py::class_<StepRecord>(m, "StepRecord", "The base of electionlab.programs.replicas.Replicas.")
+    py::class_<StepRecord>(m, "StepRecord",
+                           "The base of electionlab.tools.test_raft.replicas.Replicas.")
         .def(py::init<NodeId, std::size_t, py::dict, py::tuple>(), py::arg("nodes"),
              py::arg("recent"), py::arg("judged_fields"), py::arg("kinds"))
         .def("forget", &StepRecord::forget,

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import electionlab as el
-from electionlab.conformance.rules import RULES
-from electionlab.programs.judge import CHECKED
-from electionlab.programs.run import SCHEDULES
-from electionlab.programs.statements import STATEMENTS
+from electionlab.tools.conform.rules import RULES
+from electionlab.tools.test_raft.judge import CHECKED
+from electionlab.tools.test_raft.run import SCHEDULES
+from electionlab.tools.test_raft.statements import STATEMENTS
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 MARKER = re.compile(r"^<!-- table: (?P<words>[\w ]+) -->$", re.M)

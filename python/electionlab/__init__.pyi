@@ -17,12 +17,9 @@ from . import studies as studies
 from . import sweeps as sweeps
 from . import types as types
 from ._core import __version__ as __version__
-from .advice.run import advise as advise
-from .auditing.run import audit as audit
 from .checker.search import check as check
 from .classroom.playgrounds import playground as playground
 from .cluster.cluster import Cluster as Cluster
-from .conformance.run import conform as conform
 from .model.network import Link as Link
 from .model.network import Machine as Machine
 from .model.network import Network as Network
@@ -30,8 +27,6 @@ from .model.network import Resource as Resource
 from .model.quorums import Quorum as Quorum
 from .model.timeout_policy import TimeoutPolicy as TimeoutPolicy
 from .model.user_protocol import UserProtocol as UserProtocol
-from .programs.program import Program as Program
-from .programs.run import test_raft as test_raft
 from .protocols.catalog import Bully as Bully
 from .protocols.catalog import ChangRoberts as ChangRoberts
 from .protocols.catalog import EtcdRecipe as EtcdRecipe
@@ -60,4 +55,9 @@ from .protocols.catalog import ZkRecipe as ZkRecipe
 from .protocols.presets import presets as presets
 from .studies.comparison.run import compare as compare
 from .sweeps.run import sweep as sweep
+from .tools.advise.run import advise as advise
+from .tools.audit.run import audit as audit
+from .tools.conform.run import conform as conform
+from .tools.test_raft.program import Program as Program
+from .tools.test_raft.run import test_raft as test_raft
 from .traces.trace import Trace as Trace

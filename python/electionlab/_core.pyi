@@ -484,7 +484,7 @@ class StopFlag:
         ...
 class StepRecord:
     """
-    The base of electionlab.programs.replicas.Replicas.
+    The base of electionlab.tools.test_raft.replicas.Replicas.
     """
     def __init__(self, nodes: typing.SupportsInt | typing.SupportsIndex, recent: typing.SupportsInt | typing.SupportsIndex, judged_fields: dict[str, typing.Any], kinds: tuple[typing.Any, ...]) -> None:
         ...

@@ -7,13 +7,13 @@ The results of sweeps, checks and studies are in `electionlab.sweeps`, `election
 from electionlab._core import Event, PendingEvent
 from electionlab._util.attributes import suggest_names
 from electionlab._util.validation import UsageWarning
-from electionlab.advice.result import Advice
-from electionlab.auditing.result import Audit
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
-from electionlab.conformance.run import Conformance
-from electionlab.logs.roles import RealLeader
-from electionlab.programs.result import RaftTest
+from electionlab.tools.advise.result import Advice
+from electionlab.tools.audit.result import Audit
+from electionlab.tools.conform.run import Conformance
+from electionlab.tools.logs.roles import RealLeader
+from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
 

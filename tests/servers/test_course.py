@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.programs import course, course_probe
-from electionlab.programs.judge import Judge
-from electionlab.programs.process import Process, ProgramError
-from electionlab.programs.program import Program
+from electionlab.tools.test_raft import course, course_probe
+from electionlab.tools.test_raft.judge import Judge
+from electionlab.tools.test_raft.process import Process, ProgramError
+from electionlab.tools.test_raft.program import Program
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 

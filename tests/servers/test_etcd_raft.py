@@ -7,7 +7,7 @@ import pytest
 from raft_programs import etcd_raft
 
 import electionlab as el
-from electionlab.programs.safety import SCHEDULES
+from electionlab.tools.test_raft.safety import SCHEDULES
 
 
 @pytest.mark.parametrize("variant", ["", "pre-vote"])

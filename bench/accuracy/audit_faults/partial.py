@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from audit_faults.score import CONTAINS, Finding, Record, describe, fault_of, fitting_causes
-from electionlab.auditing.result import Audit
-from electionlab.auditing.run import audit
-from electionlab.logs.lines import first_time
+from electionlab.tools.audit.result import Audit
+from electionlab.tools.audit.run import audit
+from electionlab.tools.logs.lines import first_time
 
 DAMAGES = ("members", "head", "tail", "middle", "period", "clocks", "several")
 MISTAKES = ("wrong cause", "wrong leader", "refused")

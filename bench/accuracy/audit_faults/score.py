@@ -12,8 +12,8 @@ from typing import Any
 
 import numpy as np
 
-from electionlab.auditing.run import audit
-from electionlab.logs.lines import first_time
+from electionlab.tools.audit.run import audit
+from electionlab.tools.logs.lines import first_time
 
 Record = Mapping[str, Any]
 

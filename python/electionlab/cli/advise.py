@@ -10,10 +10,6 @@ import typer
 
 from electionlab._util.untrusted import read_input
 from electionlab._util.validation import no_such
-from electionlab.advice import run as advice
-from electionlab.advice.prometheus import MAX_BYTES
-from electionlab.advice.result import Advice
-from electionlab.advice.systems import SYSTEMS
 from electionlab.cli.arguments import duration_ms, measurement, probability
 from electionlab.cli.options import AsJson, CsvFile, PlotFile, options_from
 from electionlab.cli.output import (
@@ -23,6 +19,10 @@ from electionlab.cli.output import (
     save_plot,
     write_table,
 )
+from electionlab.tools.advise import run as advice
+from electionlab.tools.advise.prometheus import MAX_BYTES
+from electionlab.tools.advise.result import Advice
+from electionlab.tools.advise.systems import SYSTEMS
 
 #: Maps each command-line option to the parameter of `advise` that it sets.
 _OPTIONS = {

@@ -58,8 +58,8 @@ def audit(
       electionlab audit --example
       electionlab audit --example --html incident.html
     """  # noqa: D301
-    from electionlab.auditing import run as auditing
-    from electionlab.auditing.outlook import NOTHING_READ
+    from electionlab.tools.audit import run as auditing
+    from electionlab.tools.audit.outlook import NOTHING_READ
 
     if not logs and not example and sys.stdin.isatty():
         raise ValueError("LOG: must name at least one log file; or try --example")

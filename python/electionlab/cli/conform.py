@@ -67,8 +67,8 @@ def conform(
       electionlab conform sampled.ndjson --missing restarts --json
       electionlab conform test.log --pattern mine.pattern --servers 5
     """  # noqa: D301
-    from electionlab.conformance import EXAMPLE
-    from electionlab.conformance import run as conformance
+    from electionlab.tools.conform import EXAMPLE
+    from electionlab.tools.conform import run as conformance
 
     if example == (trace is not None):
         raise ValueError("give either TRACE or --example")

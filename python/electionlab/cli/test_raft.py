@@ -78,8 +78,8 @@ def test_raft(
       electionlab test-raft my_raft.py --election-only
       electionlab test-raft --json -- java -jar node.jar
     """  # noqa: D301
-    from electionlab.programs import EXAMPLE, run
-    from electionlab.programs.result import RaftTest
+    from electionlab.tools.test_raft import EXAMPLE, run
+    from electionlab.tools.test_raft.result import RaftTest
 
     try:
         if bool(program) + example + (skeleton is not None) != 1:
@@ -118,13 +118,13 @@ def test_raft(
 def _write_skeleton(path: Path) -> None:
     if path.exists():
         raise ValueError(f"--skeleton {str(path)!r}: must be a new file, but it exists")
-    text = resources.files("electionlab.programs").joinpath("skeleton.py").read_bytes()
+    text = resources.files("electionlab.tools.test_raft").joinpath("skeleton.py").read_bytes()
     write_file("skeleton", path, lambda to: to.write_bytes(text))
 
 
 def _default_page() -> Path:
     """Returns the first name that is free, or is that of an earlier page of this command."""
-    from electionlab.programs.result import PAGE_TITLE
+    from electionlab.tools.test_raft.result import PAGE_TITLE
 
     def is_usable(path: Path) -> bool:
         with contextlib.suppress(OSError):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from electionlab.auditing.run import EXAMPLE, audit
 from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
+from electionlab.tools.audit.run import EXAMPLE, audit
 
 
 @exercise("""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from electionlab.advice.systems import SYSTEMS
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises import Judgement, exercise, forms, right, rounds, takes, too, wrong
+from electionlab.tools.advise.systems import SYSTEMS
 
 _PAUSE_MS = 1700
 

@@ -6,9 +6,9 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from electionlab.conformance.readers.text import FIELDS, WORDS
-from electionlab.conformance.run import Conformance, conform
 from electionlab.exercises import Judgement, exercise, forms, right, takes, wrong
+from electionlab.tools.conform.readers.text import FIELDS, WORDS
+from electionlab.tools.conform.run import Conformance, conform
 
 
 def _event(said: Any) -> str:

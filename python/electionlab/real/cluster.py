@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util import system
 from electionlab._util.untrusted import log_tail, new_lines
 from electionlab._util.validation import milliseconds, whole_number
-from electionlab.logs.events import Format, LogEvent
-from electionlab.logs.roles import RealLeader, RoleObservation
 from electionlab.real.harness import discovery, slow_disk
 from electionlab.real.harness.processes import Processes, ServerError
 from electionlab.real.harness.proxy_client import Direction, ProxiedLinks
+from electionlab.tools.logs.events import Format, LogEvent
+from electionlab.tools.logs.roles import RealLeader, RoleObservation
 from electionlab.traces.observed import ObservedTrace, Recorder
 
 if TYPE_CHECKING:

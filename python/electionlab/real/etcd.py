@@ -9,12 +9,12 @@ from contextlib import closing
 from electionlab._util.validation import whole_number
 from electionlab.client import RefusedError
 from electionlab.client._gateway import Gateway, Json, encode
-from electionlab.logs.events import LogEvent
-from electionlab.logs.formats import ETCD
-from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery, etcd_client
 from electionlab.real.harness.processes import ServerError
+from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.formats import ETCD
+from electionlab.tools.logs.roles import RoleObservation, observation_of
 
 
 class EtcdCluster(RealCluster):

@@ -7,11 +7,11 @@ import socket
 from collections.abc import Sequence
 
 from electionlab._util.validation import whole_number
-from electionlab.logs.events import LogEvent
-from electionlab.logs.formats import HASHICORP
-from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import golang
+from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.formats import HASHICORP
+from electionlab.tools.logs.roles import RoleObservation, observation_of
 
 _SOURCE = golang.PROGRAMS / "hashicorp"
 

@@ -8,12 +8,12 @@ from collections.abc import Sequence
 
 from electionlab._util.untrusted import new_lines
 from electionlab._util.validation import whole_number
-from electionlab.logs.events import LogEvent
-from electionlab.logs.formats import ZOOKEEPER
-from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery
 from electionlab.real.harness.zookeeper_auth import connect
+from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.formats import ZOOKEEPER
+from electionlab.tools.logs.roles import RoleObservation, observation_of
 
 #: The logging configuration of the servers. It uses ZooKeeper's default line format.
 _LOGBACK = """<configuration>

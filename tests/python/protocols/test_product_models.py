@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab.auditing.settings import Settings, expected_failover
-from electionlab.logs.formats import HASHICORP
+from electionlab.tools.audit.settings import Settings, expected_failover
+from electionlab.tools.logs.formats import HASHICORP
 
 PRESET = el.presets["hashicorp_raft"]
 LOOPBACK = el.Network(one_way_delay_ms=0.2)

@@ -14,7 +14,7 @@ import pytest
 
 import electionlab as el
 from electionlab import _core
-from electionlab.conformance.readers import native
+from electionlab.tools.conform.readers import native
 from electionlab.traces import client_history
 from tests.python.classroom.test_grading import SOLUTIONS
 from tests.support import ROOT, rows, settled

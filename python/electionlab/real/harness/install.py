@@ -2,8 +2,7 @@
 
     python -m electionlab.real.harness.install zookeeper
 
-It downloads them with Ivy (``apt-get install ivy`` on Debian and Ubuntu), or else with Maven. It
-imports only the standard library, so it can run as a script before the package is built.
+It downloads them with Ivy (``apt-get install ivy`` on Debian and Ubuntu), or else with Maven.
 """
 
 from __future__ import annotations
@@ -15,6 +14,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from electionlab.tools.test_raft.golang import NotInstalledError, cache_folder
+
 ZOOKEEPER_VERSION = "3.9.5"
 #: The group, name and version of each Maven artifact that the server needs.
 ZOOKEEPER_JARS = (
@@ -25,15 +26,6 @@ ZOOKEEPER_JARS = (
 )
 # Debian's ivy package installs the jar here.
 _IVY = Path("/usr/share/java/ivy.jar")
-
-
-class NotInstalledError(RuntimeError):
-    """A real server is not installed; the message says how to install it."""
-
-
-def cache_folder() -> Path:
-    """Where downloaded and compiled servers are kept."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "electionlab")
 
 
 def zookeeper_folder() -> Path:

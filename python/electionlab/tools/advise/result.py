@@ -1,0 +1,306 @@
+"""The result of `advise`: a table of settings, a recommendation and the assumptions."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import textwrap
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
+from electionlab._util.untrusted import shown
+from electionlab.sweeps.estimates import Estimate
+from electionlab.tools.advise.formatting import NEGLIGIBLE, duration, rate
+from electionlab.tools.advise.observed import FACTOR, Observed
+from electionlab.tools.advise.systems import SYSTEMS
+from electionlab.tools.advise.vendors import VendorRule
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+_CAUSES = {
+    "network": "packet loss and latency",
+    "disk": "slow fsyncs",
+    "pause": "process pauses",
+    "api": "outages of {service}",
+}
+_COMPARISONS = {
+    "agrees": f"The count is within a factor of {FACTOR} of that range, apart from its noise.",
+    "more": "Unless restarts explain the difference, the table is missing a cause. Run electionlab "
+    "audit on the logs to find it.",
+    "fewer": "The table is too pessimistic, or the cluster runs a longer timeout.",
+    "unknown": "That is too little to confirm or refute the table.",
+}
+
+
+def _seconds(ms: float) -> str:
+    return f"{ms / 1000:.{2 if ms < 9995 else 1}f}" if math.isfinite(ms) else "never"
+
+
+def _fill(text: str, indent: str = "") -> str:
+    return textwrap.fill(text, 96, subsequent_indent=indent)
+
+
+def _cell(estimate: Estimate, show: Callable[[float], str]) -> str:
+    value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
+    if math.isfinite(estimate.value) and not math.isfinite(estimate.high - estimate.low):
+        ends = ("?" if math.isinf(end) else show(end) for end in (estimate.low, estimate.high))
+        return f"{value} ({'-'.join(ends)})"
+    return value if low == high else f"{value} ({'0' if low[0] == '<' else low}-{high})"
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Row:
+    """One choice of timeout settings, with its estimated failover time and stability.
+
+    Each estimate has a ``value``, and an interval from ``low`` to ``high``.
+
+    Attributes:
+        setting: The settings by name, with times in ms, except for ``ttl_s``.
+        config: The settings as you write them in the system's flags or configuration file.
+        failover_median_ms: The median time from a crash of the leader to the next leader.
+        failover_p99_ms: The 99th percentile of that time.
+        needless_per_month: How often in 30 days a leader loses its role without having crashed.
+            If a time has only one percentile, the interval also covers the plausible tails.
+        needless_by_cause: `needless_per_month`, split into "network", "disk", "pause" and "api".
+        main_cause: The one of these whose interval has the highest upper end.
+        needless_with_heavy_tails: `needless_per_month` if delays beyond the measured percentiles
+            follow a power law.
+        messages_per_minute: The messages of an idle cluster, including replies.
+        writes_per_minute: For Kubernetes, the writes to the lease.
+        objection: Why the setting is not recommended regardless of its costs, or "".
+    """
+
+    setting: dict[str, int]
+    config: str
+    failover_median_ms: Estimate
+    failover_p99_ms: Estimate
+    needless_per_month: Estimate
+    needless_by_cause: dict[str, float]
+    main_cause: str
+    needless_with_heavy_tails: float
+    messages_per_minute: Estimate
+    writes_per_minute: Estimate | None
+    objection: str
+
+
+def _fastest(rows: list[Row]) -> Row | None:
+    """Returns the settings with the fastest failover, or None if ``rows`` is empty.
+
+    Failover times within 10% of the fastest count as a tie. The settings with the fewest needless
+    leader changes win the tie.
+    """
+    best = min((row.failover_median_ms.value for row in rows), default=0)
+    close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
+    return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Advice:
+    """The result of `advise`, which compares timeout settings and recommends one of them.
+
+    Print it to see the comparison as a table.
+
+    Attributes:
+        system: The system's name, as passed to `advise`.
+        members: The number of members.
+        rows: The settings that were tried, with their costs.
+        tolerated_per_month: The number of needless leader changes a month that is acceptable.
+        assumptions: What the numbers rest on, as sentences.
+        guesses: What stands in for the missing measurements that decide stability, as phrases.
+        warnings: Reasons to distrust the numbers, and what the recommended setting would break.
+        disk_problem: Why the disk needs attention before any timeout does, or "".
+        vendor_rules: What the product's own documentation asks for.
+        current: The setting that the cluster runs now, or None if it is unknown.
+        observed: The leader changes that the cluster really had, or None if they are unknown.
+    """
+
+    system: str
+    members: int
+    rows: tuple[Row, ...]
+    tolerated_per_month: float
+    assumptions: tuple[str, ...]
+    guesses: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    disk_problem: str = ""
+    vendor_rules: tuple[VendorRule, ...] = ()
+    current: dict[str, int] | None = None
+    observed: Observed | None = None
+
+    @property
+    def running(self) -> Row | None:
+        """The row of the current setting or else of the default, or None if it was not tried."""
+        setting = self.current or SYSTEMS[self.system].default
+        return next((row for row in self.rows if row.setting == setting), None)
+
+    @property
+    def unexplained(self) -> bool:
+        """Whether the cluster had far more leader changes than the table predicts."""
+        row, observed = self.running, self.observed
+        return bool(row and observed and observed.compare(row.needless_per_month) == "more")
+
+    @property
+    def comparison(self) -> str:
+        """A text that puts the observed leader changes beside the predicted ones, or ""."""
+        if self.observed is None:
+            return ""
+        observed, row = f"Observed leader changes: {self.observed}.", self.running
+        if row is None:
+            return f"{observed} Give your current setting to compare that with the table."
+        guess = "" if self.current else ", if you run this default"
+        return (
+            f"{observed} Predicted: {_cell(row.needless_per_month, rate)} a month at "
+            f"{self.label(row)}{guess}. "
+            + _COMPARISONS[self.observed.compare(row.needless_per_month)]
+        )
+
+    @property
+    def _stable(self) -> list[Row]:
+        return [
+            row
+            for row in self.rows
+            if not row.objection
+            and row.needless_per_month.high <= self.tolerated_per_month
+            and math.isfinite(row.failover_p99_ms.value)
+        ]
+
+    @property
+    def recommended(self) -> Row | None:
+        """The setting with the fastest failover among those that are stable enough, or None.
+
+        A setting is stable enough if the upper estimate of its needless leader changes is at most
+        `tolerated_per_month`.
+        """
+        return _fastest(self._stable)
+
+    def _main_cause(self, row: Row) -> str:
+        return _CAUSES[row.main_cause].format(service=SYSTEMS[self.system].service)
+
+    def label(self, row: Row) -> str:
+        """Returns the values of a row's settings as a short label, such as "100/1000"."""
+        return "/".join(SYSTEMS[self.system].values(row.setting))
+
+    @property
+    def reason(self) -> str:
+        """A text that explains why the recommended setting was chosen, or why there is none."""
+        best, limit = self.recommended, self.tolerated_per_month
+        goal = f"within {limit:g} needless leader change{'' if limit == 1 else 's'} a month"
+        if best is None:
+            working = [row for row in self.rows if math.isfinite(row.failover_p99_ms.value)]
+            if not working:
+                return "None of these settings reliably elects a leader. Try longer timeouts."
+            best = min(reversed(working), key=lambda row: row.needless_per_month.high)
+            if best.objection:
+                return f"No setting is recommended. {self.label(best)} {best.objection}."
+            return (
+                f"None of these settings stays {goal}. Even {self.label(best)} has up to "
+                f"{rate(best.needless_per_month.high)}, so reduce the {self._main_cause(best)} "
+                "first."
+            )
+        median = best.failover_median_ms.value
+        claim = (
+            f"replaces a crashed leader in {duration(median)} "
+            f"(p99 {duration(best.failover_p99_ms.value)}) and stays {goal}."
+        )
+        parts = [f"It {claim}"]
+        if self.guesses:
+            assumed = "; ".join(self.guesses)
+            parts = [f"For lack of measurements, we assumed: {assumed}. If that holds, it {claim}"]
+        if self.unexplained:
+            parts.append("That leaves out whatever causes the changes that you observe.")
+        if faster := [row for row in self.rows if 1.1 * row.failover_median_ms.value < median]:
+            rival = min(reversed(faster), key=lambda row: row.needless_per_month.high)
+            if (most := rival.needless_per_month.high) > limit:
+                parts.append(
+                    f"The faster setting {self.label(rival)} risks up to {rate(most)} a month, "
+                    f"mostly from {self._main_cause(rival)}."
+                )
+            elif rival.objection:
+                parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")
+        for row in self._stable:
+            if row.failover_median_ms.value < median:
+                parts.append(f"{self.label(row)} is slightly faster, but no more stable.")
+        if best.needless_with_heavy_tails > limit:
+            safe = _fastest([row for row in self._stable if row.needless_with_heavy_tails <= limit])
+            parts.append(
+                f"If the tails beyond your percentiles are heavy, {self.label(best)} has "
+                f"{rate(best.needless_with_heavy_tails)} a month"
+                + (f", and you need {self.label(safe)}." if safe else ".")
+            )
+        return " ".join(parts)
+
+    def to_dict(self) -> dict[str, Any]:
+        """Returns the advice as the dict that ``--json`` prints."""
+        best = self.recommended and dataclasses.asdict(self.recommended)
+        observed = self.observed and {**vars(self.observed), "per_month": self.observed.per_month}
+        return {
+            **dataclasses.asdict(self), "observed": observed, "comparison": self.comparison,
+            "recommended": best, "reason": self.reason,
+        }  # fmt: skip
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns a DataFrame with one row per setting.
+
+        Each estimate NAME has two more columns, NAME_low and NAME_high, that hold its interval.
+        """
+        require("pandas")
+        import pandas as pd
+
+        records = []
+        for row in self.rows:
+            record: dict[str, Any] = {**row.setting, "recommended": row is self.recommended}
+            for name, cell in vars(row).items():
+                if isinstance(cell, Estimate):
+                    record |= {name: cell.value, f"{name}_low": cell.low, f"{name}_high": cell.high}
+            records.append({**record, "needless_with_heavy_tails": row.needless_with_heavy_tails})
+        return pd.DataFrame(records)
+
+    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws each setting's failover time and needless leader changes."""
+        from electionlab.tools.advise.plot import plot_advice
+
+        return plot_advice(self, ax=ax, **options)
+
+    @property
+    def table(self) -> str:
+        """A text table of each setting's failover time, leader changes and message rate."""
+        default, traffic = SYSTEMS[self.system].default, "messages"
+        if self.system == "kubernetes":
+            traffic = "writes"
+        cells = [
+            ["", "no leader after", "", "needless changes", "if tails", traffic],
+            ["   setting", "crash: median, s", "p99, s", "a month", "are heavy", "a minute"],
+        ]
+        for row in self.rows:
+            mark = "-> " if row is self.recommended else "   "
+            now = " (now)" if row.setting == self.current else ""
+            cells.append([
+                mark + self.label(row) + ("*" if row.setting == default else "") + now,
+                _cell(row.failover_median_ms, _seconds),
+                _cell(row.failover_p99_ms, _seconds),
+                _cell(row.needless_per_month, rate),
+                rate(row.needless_with_heavy_tails),
+                _cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
+            ])  # fmt: skip
+        widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+        lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
+        key = f"Setting: {'/'.join(default)} (* default)."
+        intervals = "Intervals are in parentheses, unless both ends round to the value shown."
+        return "\n".join([*lines, "", key, intervals])
+
+    def __repr__(self) -> str:
+        members = f"{self.members} member{'s' * (self.members != 1)}"
+        parts = [f"{SYSTEMS[self.system].title} with {members}"]
+        parts += [_fill(self.disk_problem), self.table, _fill(self.comparison)]
+        if self.recommended:
+            until = " while the disk is this slow" if self.disk_problem else ""
+            parts.append(f"Recommended{until}:\n{textwrap.indent(self.recommended.config, '  ')}")
+        parts += map(_fill, (self.reason, *(f"Warning: {text}" for text in self.warnings)))
+        lists = {"The vendor's rules:": self.vendor_rules, "Assumptions:": self.assumptions}
+        for title, items in lists.items():
+            parts.append("\n".join([title, *(_fill(f"- {shown(str(i))}", "  ") for i in items)]))
+        return "\n\n".join(filter(None, parts))

@@ -1,0 +1,185 @@
+"""The data classes that make up an audit's result: `Change`, `Evidence` and `Member`."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import os
+import textwrap
+from typing import Any
+
+from electionlab.tools.audit.timeline import seconds
+from electionlab.tools.logs.lines import UNDATED_BEFORE
+
+#: How ISO 8601-2 writes a date that is not known.
+NO_DATE = "XXXX-XX-XX"
+
+
+def iso(at: datetime.datetime) -> str:
+    """Formats a time in UTC as ISO 8601, with milliseconds. An unknown date is `NO_DATE`."""
+    text = at.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return NO_DATE + text[10:] if at.timestamp() < UNDATED_BEFORE else text
+
+
+@dataclasses.dataclass(frozen=True)
+class Evidence:
+    """A log line that supports the audit's conclusion, with control characters escaped.
+
+    Attributes:
+        at: The line's time, corrected for the offset of the member's clock. If the logs give no
+            date, it is on an arbitrary day in the 1970s, as are all times of the audit.
+        member: The member that wrote the line, or "" if that is not known.
+        file: The file that contains the line.
+        line: The line's number in the file, counted from 1.
+        text: The line itself.
+        message: The line's message without its timestamp and other boilerplate.
+    """
+
+    at: datetime.datetime
+    member: str
+    file: str
+    line: int
+    text: str
+    message: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    """One lost leader or won election. The re-election of the same member also counts.
+
+    Attributes:
+        at: When the new leader was elected or, if the logs show no election, when the old one was
+            lost.
+        from_: The old leader, or None if the logs do not name it.
+        to: The new leader, or None if the logs do not name it.
+        term: The new leader's term (ZooKeeper: epoch), or None if the logs do not state it.
+        without_leader_ms: The time from the old leader's failure to the election, or None if the
+            logs do not show it.
+        estimated: Whether the time of the failure is only estimated from the timeouts, because no
+            line gives it precisely.
+        cause: One of `CAUSES`.
+        sentence: The cause in words. For "unknown", it says what would settle the question.
+        evidence: The log lines that support the cause.
+        failover_warning: A warning if the change took longer than a simulated failover, or "".
+        all_down: Whether all members whose logs were given were down at the same time.
+    """
+
+    at: datetime.datetime
+    from_: str | None
+    to: str | None
+    term: int | None
+    without_leader_ms: int | None
+    estimated: bool
+    cause: str
+    sentence: str
+    evidence: tuple[Evidence, ...]
+    failover_warning: str
+    all_down: bool = False
+
+    @property
+    def outage(self) -> str:
+        """The time without a leader as text, such as "about 1.2 s" or "an unknown time"."""
+        if self.without_leader_ms is None:
+            return "an unknown time"
+        return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
+
+    @property
+    def title(self) -> str:
+        """The two leaders, the term and the time without a leader, as far as they are known."""
+        parts = [f"{self.from_ or '?'} -> {self.to or '?'}"]
+        parts += [f"term {self.term}"] * (self.term is not None)
+        parts += [f"{self.outage} without a leader"] * (self.without_leader_ms is not None)
+        return ", ".join(parts)
+
+    def summary(self) -> dict[str, Any]:
+        """Returns this change as the dict that ``--json`` prints."""
+        entry = {name.rstrip("_"): value for name, value in vars(self).items()}
+        return entry | {
+            "at": iso(self.at),
+            "evidence": [line.text for line in self.evidence],
+            "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
+        }
+
+    def __str__(self) -> str:
+        lines = [
+            f"{iso(self.at)}  {self.cause.upper()}  {self.title}",
+            *wrapped(self.sentence, "  "),
+            *wrapped(self.failover_warning, "  "),
+        ]
+        for line in self.evidence:
+            place = f"{os.path.basename(line.file)}:{line.line}"
+            who = "" if line.member in os.path.basename(line.file) else f"{line.member} "
+            lines.append(f"    {iso(line.at)[11:-1]} {who}{place}  {line.message}")
+        return "\n".join(lines)
+
+
+@dataclasses.dataclass(frozen=True)
+class Leaderless:
+    """The members that were looking for a leader when their logs end.
+
+    Attributes:
+        members: Their names.
+        since: When the first of them was left without a leader.
+        until: The time of the last line that shows the search.
+        certain: Whether the whole cluster was without a leader: several rounds of the election had
+            failed, and a majority was campaigning or down. Otherwise the logs may simply end
+            early, or the other members may have a leader.
+    """
+
+    members: tuple[str, ...]
+    since: datetime.datetime
+    until: datetime.datetime
+    certain: bool
+
+    @property
+    def who(self) -> str:
+        """The members as text, such as "server 1 and server 2"."""
+        return " and ".join("server " * name.isdecimal() + name for name in self.members)
+
+    @property
+    def length(self) -> str:
+        """The time from `since` to `until` as text, such as "20.5 s"."""
+        return seconds((self.until - self.since).total_seconds())
+
+    def summary(self) -> dict[str, Any]:
+        """Returns the dict that ``--json`` prints."""
+        return vars(self) | {"since": iso(self.since), "until": iso(self.until)}
+
+
+@dataclasses.dataclass(frozen=True)
+class Member:
+    """A member of the cluster.
+
+    Attributes:
+        name: Its name, or its id if the logs have no name.
+        id: The id by which log lines refer to the member.
+        files: The files that hold its log. There are none if its log is missing.
+        clock_offset_ms: How far its clock is ahead of the median clock, or None if not known.
+        clock_bounds_ms: The lowest and highest clock offset that fit the logs. None means no limit
+            on that side.
+    """
+
+    name: str
+    id: str
+    files: tuple[str, ...]
+    clock_offset_ms: int | None
+    clock_bounds_ms: tuple[int | None, int | None]
+
+    @property
+    def clock(self) -> str:
+        """The member's clock offset and its uncertainty, as text."""
+        offset, (low, high) = self.clock_offset_ms, self.clock_bounds_ms
+        if offset is None:
+            return "not known"
+        text = "+" * (offset > 0) + seconds(offset / 1e3)
+        if low is None or high is None:
+            return f"{text} (or {'less' if low is None else 'more'})"
+        error = max(offset - low, high - offset)
+        return f"{text} (±{seconds(error / 1e3)})" if error else f"{text} (reference)"
+
+
+def wrapped(text: str, indent: str) -> list[str]:
+    """Wraps a paragraph into lines of 100 columns."""
+    return textwrap.wrap(
+        text, 100, initial_indent=indent, subsequent_indent="  ", break_on_hyphens=False
+    )

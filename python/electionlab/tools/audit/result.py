@@ -1,0 +1,253 @@
+"""The result of an audit, as values, as text and as a table."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import importlib.util
+import os
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
+from electionlab._util.validation import path_of, whole_number
+from electionlab.tools.audit.changes import NO_DATE, Change, Leaderless, Member, iso, wrapped
+from electionlab.tools.audit.files import LogFile, how_much_was_read
+from electionlab.tools.audit.html_report import report_of
+from electionlab.tools.audit.lease_losses import CONTROLLERS, LeaseLoss, headline_of
+from electionlab.tools.audit.outlook import NOTHING_READ
+from electionlab.tools.audit.timeline import seconds
+from electionlab.tools.audit.to_trace import Views
+from electionlab.tools.audit.warning_signs import WarningSign, by_member
+from electionlab.traces.observed import ObservedTrace
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+_COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
+#: If there are more leader changes than this, the HTML report omits its plot, which would be
+#: unreadable.
+_MAX_DRAWN = 100
+_SOURCES = {
+    "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
+}  # fmt: skip
+
+
+def _bullets(title: str, texts: Iterable[str]) -> str:
+    return "\n".join([title, *(line for text in texts for line in wrapped(text, "- "))])
+
+
+@explained
+@dataclasses.dataclass(frozen=True, repr=False)
+class Audit:
+    """The leader changes that `audit` found. Print it for a report.
+
+    Attributes:
+        system: "etcd", "hashicorp/raft" or "ZooKeeper". If only controllers' logs were given, it is
+            "Kubernetes controllers", the timeouts are 0, and `settings_source` is "none".
+        members: The members, in the order of the nodes in `trace`.
+        changes: The changes, oldest first.
+        election_timeout_ms: The election timeout (ZooKeeper: syncLimit ticks).
+        heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime).
+        settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
+        crash_failover_ms: The 1st and 99th percentile of the simulated failover time after a crash
+            with these settings, or None if they are assumed or cannot be simulated.
+        files: How much of each file was read and understood.
+        notes: What was missing or odd in the logs.
+        leaderless: The members that were looking for a leader when their logs end, or None.
+        doubt: If there are no changes, why the logs do not prove that there were none. It is "" if
+            they do.
+        warning_signs: The signs of trouble in each member's log, also if the leader stayed.
+        next_steps: What to do next, as sentences.
+        lease_losses: The leases that Kubernetes controllers lost, oldest first.
+    """
+
+    system: str
+    members: tuple[Member, ...]
+    changes: tuple[Change, ...]
+    election_timeout_ms: float
+    heartbeat_ms: float
+    settings_source: str
+    crash_failover_ms: tuple[int, int] | None
+    files: tuple[LogFile, ...]
+    notes: tuple[str, ...]
+    leaderless: Leaderless | None
+    doubt: str
+    warning_signs: tuple[WarningSign, ...]
+    next_steps: tuple[str, ...]
+    _views: Views | None = dataclasses.field(compare=False)
+    lease_losses: tuple[LeaseLoss, ...] = ()
+
+    @property
+    def headline(self) -> str:
+        """A one-line summary of the lost leases, if any, and of what happened in the cluster."""
+        if self.system == CONTROLLERS:
+            return headline_of(self.lease_losses, self.doubt)
+        if self.lease_losses and self.leaderless and self.leaderless.certain:
+            return f"{self._cluster_headline}. {headline_of(self.lease_losses)}"
+        leases = f"{headline_of(self.lease_losses)}. " if self.lease_losses else ""
+        return leases + self._cluster_headline
+
+    @property
+    def _cluster_headline(self) -> str:
+        """A one-line summary: an outage at the end of the logs, the changes and their causes."""
+        count, search = len(self.changes), self.leaderless
+        parts = []
+        if search and search.certain:
+            parts.append(f"NO LEADER when the logs end, for {search.length} so far")
+        if count:
+            causes = collections.Counter(change.cause for change in self.changes).most_common()
+            listed = ", ".join(f"{times} {cause}" for cause, times in causes)
+            lost = sum(change.to is None for change in self.changes)
+            kinds = ((count - lost, "leader change"), (lost, "lost leader"))
+            counted = " and ".join(f"{n} {kind}{'s' * (n != 1)}" for n, kind in kinds if n)
+            parts.append(f"{counted} ({listed})")
+            if not self.changes[-1].to and not (search and search.certain):
+                parts.append("the logs end without naming a successor")
+        elif self.doubt == NOTHING_READ:
+            parts.append(f"NOTHING TO JUDGE: {self.doubt}")
+        elif self.doubt and search and not parts:
+            parts.append(f"no leader for {search.who} when the logs end; others may have one")
+        elif self.doubt and not parts:
+            parts.append(f"cannot tell whether the leader changed: {self.doubt}")
+        return f"{self.system}: {'; '.join(parts) or 'no leader changes in these logs'}"
+
+    @property
+    def remarks(self) -> list[str]:
+        """The report's sentences about the input, the timeout, the failover time and the clocks."""
+        if self.system == CONTROLLERS:
+            return [how_much_was_read(self.files)]
+        timeout = seconds(self.election_timeout_ms / 1e3)
+        found = [
+            how_much_was_read(self.files),
+            "Election timeout: not in these logs, so durations that depend on it are left out. The "
+            f"causes assume {timeout}; set it with --election-timeout."
+            if self.settings_source == "assumed"
+            else f"Election timeout: {timeout} ({_SOURCES[self.settings_source]}).",
+        ]
+        if self.crash_failover_ms:
+            low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
+            found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
+        if (
+            len(
+                clocks := [
+                    f"{'server ' * m.name.isdecimal()}{m.name} {m.clock}"
+                    for m in self.members
+                    if m.files
+                ]
+            )
+            > 1
+        ):
+            found.append(f"Clock offsets: {', '.join(clocks)}.")
+        return found
+
+    def __str__(self) -> str:
+        about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
+        head = "\n".join(line for text in about for line in wrapped(text, ""))
+        return "\n\n".join([head, *map(str, (*self.lease_losses, *self.changes)), *self._ending()])
+
+    def _ending(self) -> Iterator[str]:
+        if signs := by_member(self.warning_signs, self.members):
+            rows = (f"{name}: {text}" for name, texts in signs.items() for text in texts)
+            yield _bullets("Warning signs:", rows)
+        yield _bullets("What to do next:", self.next_steps)
+
+    def __repr__(self) -> str:
+        return f"<Audit of {self.headline}>"
+
+    def summary(self) -> dict[str, Any]:
+        """Returns the audit as the dict that ``--json`` prints."""
+        return {name: value for name, value in vars(self).items() if name != "_views"} | {
+            "members": [dataclasses.asdict(member) for member in self.members],
+            "files": [dataclasses.asdict(file) for file in self.files],
+            "changes": [change.summary() for change in self.changes],
+            "headline": self.headline,
+            "leaderless": self.leaderless and self.leaderless.summary(),
+            "warning_signs": [sign.summary() for sign in self.warning_signs],
+            "lease_losses": [loss.summary() for loss in self.lease_losses],
+        }
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns a table with one row per leader change. Columns are named as in ``--json``."""
+        require("pandas")
+        import pandas as pd
+
+        frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))
+        frame = frame.astype({"term": "Int64", "without_leader_ms": "Int64"})
+        undated = frame["at"].astype(str).str.startswith(NO_DATE)
+        return frame.assign(at=pd.to_datetime(frame["at"].mask(undated), utc=True))
+
+    @property
+    def _roles(self) -> Views:
+        if not self._views:
+            raise ValueError("a trace or plot needs a cluster's logs, but these are controllers'")
+        return self._views
+
+    @property
+    def trace(self) -> ObservedTrace:
+        """A trace of the members' roles that covers all leader changes."""
+        return self._roles.trace(0, len(self.changes) - 1)
+
+    def trace_of(self, change: int) -> ObservedTrace:
+        """Returns the trace around one leader change, given by its index in `changes`."""
+        index = whole_number("change", change, 0, len(self.changes) - 1)
+        return self._roles.trace(index, index)
+
+    def plot(
+        self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
+    ) -> Axes:
+        """Draws the members' roles over time, and labels each leader change with its cause.
+
+        Args:
+            change: The index of the one change to draw, or None for all.
+            ax: Axes to draw on, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        """
+        from electionlab.tools.audit.plot import plot_changes
+
+        if change is None:
+            title = self._cluster_headline.partition(";")[0].partition(" (")[0]
+            spans = [one.without_leader_ms for one in self.changes]
+            outage = self.leaderless if self.leaderless and self.leaderless.certain else None
+            if outage:
+                title = f"The cluster still has no leader after {outage.length}"
+            elif spans and None not in spans:
+                total = seconds(sum(filter(None, spans)) / 1e3)
+                title = f"The cluster has no working leader for {total} in all"
+            return plot_changes(self.trace, self.changes, title, outage, ax=ax, size=size)
+        trace, one = self.trace_of(change), self.changes[change]
+        title = f"{one.to} takes over after {one.outage} without a leader"
+        if not one.to:
+            title = f"{one.from_ or 'The leader'} stops leading, and the logs name no successor"
+        return plot_changes(trace, [one], title, None, ax=ax, size=size)
+
+    def to_html(self, path: str | os.PathLike[str]) -> None:
+        """Writes the audit as one HTML page without scripts, for use in an incident report."""
+        png = b""
+        if 0 < len(self.changes) <= _MAX_DRAWN and importlib.util.find_spec("matplotlib"):
+            from electionlab.tools.audit.plot import png_of
+
+            png = png_of(self.plot, len(self.members))
+        signs = by_member(self.warning_signs, self.members)
+        page = report_of(
+            self.headline, self.remarks, self.notes, png, self.changes, signs, self.next_steps,
+            self.lease_losses,
+        )  # fmt: skip
+        path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
+
+    def to_debugger(self, path: str | os.PathLike[str]) -> None:
+        """Writes `trace` as an HTML debugger page.
+
+        The page has one bookmark per leader change, labelled with the explanation of that change.
+        """
+        trace, captions = self.trace, {}
+        times, steps = trace.columns["time_ns"], trace.columns["step"]
+        for change in self.changes:
+            row = times.searchsorted((change.at.timestamp() - trace.system["began"]) * 1e9 + 1e4)
+            label = f"Term {change.term}" if change.term else iso(change.at)
+            captions[f"{label}: {change.sentence}"] = int(steps[row - 1])
+        trace.to_html(path, bookmarks=captions)

@@ -1,0 +1,166 @@
+"""Determines a cluster's timeouts, and simulates how long a failover takes with them."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import math
+import re
+import statistics
+
+import numpy as np
+
+from electionlab.protocols.presets import presets
+from electionlab.sweeps.failover import simulate_failovers
+from electionlab.tools.audit.timeline import ClusterLog
+from electionlab.tools.logs.events import Format
+from electionlab.tools.logs.formats import ETCD, HASHICORP
+
+_TRIALS = 400
+#: Common values of hashicorp/raft's election timeout in seconds, the most likely first.
+_COMMON_TIMEOUTS = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
+
+
+@dataclasses.dataclass(frozen=True)
+class Settings:
+    """A cluster's timeout settings. All times are in seconds.
+
+    Attributes:
+        timeout: The minimum time that a follower waits for its leader.
+        heartbeat: The heartbeat interval, or ZooKeeper's tick.
+        source: "given", "logged", "inferred" (from the timing of lines) or "assumed".
+        pre_vote: Whether candidates ask for pre-votes.
+        lease: How long a hashicorp/raft leader waits for a majority, or 0 if that is not known.
+    """
+
+    timeout: float
+    heartbeat: float
+    source: str
+    pre_vote: bool = False
+    lease: float = 0.0
+
+
+def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | None) -> Settings:
+    """Returns the cluster's timeout settings.
+
+    The arguments take precedence over values from the logs. If neither gives a value, the system's
+    default is used.
+    """
+
+    def logged(kind: str) -> float:
+        values = [value for e in record.all(kind) if (value := e.span or min(e.term, 1e7))]
+        return statistics.mode(values) if values else 0.0
+
+    if record.form is ETCD:
+        pre_vote = any(event.detail for event in record.all("candidate"))
+        stated, beat = logged("election"), heartbeat or logged("heartbeat")
+        # k3s starts its embedded etcd with five times etcd's default intervals.
+        k3s = any(" k3s[" in event.source for event in record.all("follower candidate fsync")[:9])
+        wait = timeout or stated or 10 * (beat or (0.5 if k3s else 0.1))
+        found = Settings(wait, beat or wait / 10, "logged" if stated else "assumed", pre_vote)
+    elif record.form is HASHICORP:
+        found = _hashicorp(record, timeout)
+    else:
+        tick, limit = heartbeat or logged("tick") / 1000 or 2.0, logged("sync_limit")
+        found = Settings(tick * (limit or 5), tick, "logged" if limit else "assumed")
+    if timeout:
+        found = dataclasses.replace(found, timeout=timeout, source="given")
+    return dataclasses.replace(found, heartbeat=heartbeat or found.heartbeat)
+
+
+def settings_at(record: ClusterLog, common: Settings, member: str, at: float) -> Settings:
+    """Returns the settings that an etcd member logged at its last start before ``at``.
+
+    Returns the cluster-wide settings ``common`` if the member logged none, or if the user gave the
+    timeout.
+    """
+    timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
+    if timeout and beat and timeout.span and beat.span and common.source != "given":
+        return dataclasses.replace(common, timeout=timeout.span, heartbeat=beat.span)
+    return common
+
+
+def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
+    """Returns how many seconds a hashicorp/raft candidate waited before each election retry.
+
+    Each wait lasts between one and two election timeouts.
+    """
+    log = record.log(member)
+    pairs = (
+        (log.last("candidate pre_vote", after, e.at), e) for e in log.all("retry", after, before)
+    )
+    return [end.at - began.at for began, end in pairs if began]
+
+
+def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
+    """Infers hashicorp/raft's timeout settings from the timing of its log lines.
+
+    The settings have to be inferred because Consul and Nomad do not log them. Only Vault does.
+    """
+    waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
+    for log in record.logs.values():
+        for timeout in log.all("timeout")[:10]:
+            if not timeout.peer and (began := log.last("follower", before=timeout.at)):
+                waits.append(timeout.at - began.at)
+    typical = statistics.median_low(waits) if waits else 0.0
+    # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
+    # a follower has been silent for longer than this timeout, the leader logs the length of the
+    # silence. The logged lengths are therefore just above the timeout.
+    spans = [event.span for event in record.all("silence") if event.span > 0.04]
+    round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
+    lease = min(statistics.multimode(round_ones), default=0.0)
+    if round_ones.count(lease) < 3 and (lease > min([*spans, given or typical or 5]) + 0.001):
+        lease = 0.0
+    stated = re.search(
+        r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all("lease"))
+    )
+    if stated:
+        lease = int(stated[1]) / 1e9
+    choices = (2 * lease, lease, *_COMMON_TIMEOUTS)
+    fits = next((t for t in choices if t and t <= typical <= 2.1 * t), 0.0)
+    wait = given or (2 * lease if stated or (lease and fits > 2 * lease) else fits or 2 * lease)
+    source = "logged" if stated else "inferred" if wait else "assumed"
+    return Settings(wait or 1.0, (wait or 1.0) / 10, source, bool(record.all("pre_vote")), lease)
+
+
+@functools.lru_cache(maxsize=16)
+def expected_failover(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
+    """Simulates leader crashes with a cluster's settings, and returns the range of failover times.
+
+    The range is the 1st and the 99th percentile, in seconds. Returns None if the timeout is only
+    assumed, or if the settings or the cluster's size are outside the limits of the simulation.
+    """
+    if settings.source == "assumed":
+        return None
+    timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
+    if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):
+        return None
+    settle = timeout
+    if form is ETCD:
+        protocol = presets["etcd"].from_settings(
+            size,
+            heartbeat_interval_ms=beat,
+            election_timeout_ms=timeout,
+            pre_vote=settings.pre_vote,
+        )
+    elif form is HASHICORP:
+        protocol = presets["hashicorp_raft"].from_settings(
+            size,
+            heartbeat_timeout_ms=timeout,
+            leader_lease_timeout_ms=timeout / 2,
+            # The logs do not state this setting. Take the default, but limit the number of messages
+            # to simulate if the timeout is very long.
+            commit_timeout_ms=min(beat, max(50, timeout / 200)),
+            pre_vote=settings.pre_vote,
+        )
+        # The followers start their periodic checks together, and need several to drift apart.
+        settle = 8 * timeout
+    else:
+        protocol = presets["zookeeper"].from_settings(
+            size, tick_time_ms=beat, sync_limit=timeout // beat
+        )
+    took, _ = simulate_failovers(protocol, settle, 2 * beat, 1, _TRIALS)
+    if not len(took):
+        return None
+    low, high = np.percentile(took, (1, 99)) / 1e3
+    return float(low), float(high)

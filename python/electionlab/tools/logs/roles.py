@@ -1,0 +1,59 @@
+"""Derives the roles of real servers from the events in their logs."""
+
+from __future__ import annotations
+
+import dataclasses
+
+from electionlab.tools.logs.events import LogEvent
+
+
+@dataclasses.dataclass(frozen=True)
+class RealLeader:
+    """The leader of a real cluster.
+
+    Attributes:
+        node: Its number, from 1.
+        epoch: Its term (etcd) or epoch (ZooKeeper).
+        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
+    """
+
+    node: int
+    epoch: int
+    at_ms: float
+
+
+@dataclasses.dataclass(frozen=True)
+class RoleObservation:
+    """A member's role, as one line of its log reports it.
+
+    Attributes:
+        wall_ns: The time of the line, on the machine's wall clock.
+        role: "follower", "candidate" or "leader".
+        leader: The leader that it follows, or 0 if none is known.
+        epoch: Its term or epoch.
+    """
+
+    wall_ns: int
+    role: str
+    leader: int
+    epoch: int
+
+
+def observation_of(
+    event: LogEvent, before: RoleObservation, node: int, peer: int
+) -> RoleObservation | None:
+    """Returns a member's role, leader and epoch after a log event.
+
+    Returns None if the event says nothing about them. ``node`` is the member's number. ``peer`` is
+    the number of the other member that the event mentions, or 0.
+    """
+    role, leader = before.role, before.leader
+    if event.kind in ("follower", "candidate", "leader"):
+        role, leader = event.kind, node if event.kind == "leader" else peer
+    elif event.kind == "lost" and role != "leader":
+        leader = 0
+    elif event.kind in ("follows", "connected") and role != "leader":
+        leader = peer or leader
+    elif event.kind not in ("won", "epoch"):
+        return None
+    return RoleObservation(event.wall_ns, role, leader, event.term or before.epoch)

@@ -1,0 +1,408 @@
+"""Learns what the fields of a course solution's messages mean, from their names and a short run.
+
+In the run, nothing is lost and no two things happen at once, so the right value of each field of
+Figure 2 is known. A field is accepted if it has Figure 2's name, or if it had the right values.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from electionlab.tools.test_raft.process import Process, ProgramError
+
+_NODES = (1, 2, 3)
+_STEP_MS = 20.0
+#: Larger than any term or index of the run, so that a proposed value is known wherever it appears.
+_FIRST_VALUE = 700_001
+#: What the names of the fields look like, in lower case and without their struct's name.
+_NAMES = {
+    "term": r"^(cur\w*|leaders?|candidates?|followers?|voter|peer|my|reply|entry|command)?term$",
+    "leader_commit": r"commit",
+    "last_log_term": r"last.*term|logterm",
+    "last_log_index": r"last.*(index|idx)|log(index|idx|len)",
+    "prev_log_term": r"^p(re|er).*term",
+    "prev_log_index": r"^p(re|er).*(index|idx)",
+    "vote_granted": r"grant|^(is)?voted?$",
+    "success": r"^(is)?(succ|ok$|accept)",
+}
+_ENUM = r"err|stat|result|code|type|reason|outcome"
+#: The fields of each kind's request, and the flag of its reply.
+_FIELDS = {
+    "RequestVote": (("last_log_term", "last_log_index"), "vote_granted"),
+    "AppendEntries": (("leader_commit", "prev_log_term", "prev_log_index"), "success"),
+}
+
+Fields = dict[str, Any]
+
+
+@dataclasses.dataclass
+class _Call:
+    """One RPC of the run, with its structs as values by path."""
+
+    message: Fields
+    sender: int
+    #: The sender's term, and whether the sender led when it called.
+    term: int
+    leads: bool
+    #: Whether the cluster had been calm for so long that all logs were equal and committed.
+    settled: bool
+    reply: Fields | None = None
+    reply_term: int | None = None
+    #: Whether the receiver had to agree, if that is known.
+    agreed: bool | None = None
+    #: The right values of Figure 2's fields, as far as they are known.
+    right: dict[str, int] = dataclasses.field(default_factory=dict)
+
+    @property
+    def args(self) -> Fields:
+        return dict(self.message["fields"])
+
+
+class _Run:
+    """Elects three leaders in turn, and has each commit two values."""
+
+    def __init__(self, processes: Mapping[int, Process]) -> None:
+        self._processes = processes
+        self._now_ms = 0.0
+        self._answers: dict[int, Fields] = {}
+        self._flying: list[tuple[int, int, Fields]] = []
+        self._open: dict[str, _Call] = {}
+        self._cut_off: int | None = None
+        self._settled = False
+        #: Whether all logs were equal and committed before the last proposal.
+        self._expecting = False
+        self.calls: list[_Call] = []
+        #: The index that Start returned and the leader's term, for each proposed value.
+        self.proposed: dict[int, tuple[int | None, int]] = {}
+        self.stores = self.blocks = False
+
+    def play(self) -> None:
+        for node in _NODES:
+            self._ask(node, op="start", node=node, nodes=len(_NODES), seed=7919 * node, stored=None)
+        for _ in range(3):
+            self._pass(10_000, self._leader)
+            self._cut_off = None
+            self._pass(600)
+            if not (leader := self._leader()):
+                return
+            term = self._answers[leader]["term"]
+            for second in (False, True):
+                self._expecting = second
+                value = _FIRST_VALUE + len(self.proposed)
+                answer = self._ask(leader, op="propose", value=value)
+                self.proposed[value] = answer.get("last_log_index"), term
+                self._pass(400)
+            self._settled = True
+            self._pass(400)
+            self._settled = self._expecting = False
+            for call in self.calls:
+                if not call.leads and (call.sender, call.term) == (leader, term):
+                    call.agreed = True
+            self._cut_off = leader
+        # Requests of an old term show what a refusal looks like.
+        old = {(c.message["method"], c.leads): c for c in self.calls if c.term < term and c.agreed}
+        for call in old.values():
+            again = dataclasses.replace(call, reply=None, agreed=False, settled=False, right={})
+            self._open[call.message["wire"].split()[0]] = again
+            self.calls.append(again)
+            to = next(node for node in _NODES if node != call.sender)
+            self._ask(to, op="message", message=call.message, **{"from": call.sender})
+
+    def _leader(self) -> int | None:
+        leaders = [node for node in _NODES if self._answers[node]["role"] == "leader"]
+        return next((node for node in leaders if node != self._cut_off), None)
+
+    def _pass(self, ms: float, done: Callable[[], object] = lambda: False) -> None:
+        end_ms = self._now_ms + ms
+        while self._now_ms < end_ms and not done():
+            self._now_ms += _STEP_MS
+            for node in _NODES:
+                if node != self._cut_off:
+                    self._ask(node, op="timer")
+                # The limit is for solutions that answer every reply with a new request.
+                for _ in range(50):
+                    if not self._flying:
+                        break
+                    sender, to, message = self._flying.pop(0)
+                    if self._cut_off not in (sender, to):
+                        self._ask(to, op="message", message=message, **{"from": sender})
+
+    def _ask(self, node: int, /, **request: Any) -> Fields:
+        line = json.dumps({**request, "now_ms": self._now_ms}).encode()
+        answer = self._answers[node] = self._processes[node].ask(line)
+        self.stores |= "store" in answer
+        self.blocks |= "blocks" in answer
+        for sent in answer.get("send", ()):
+            message = sent["message"]
+            name = message["wire"].split()[0]
+            self._flying.append((node, sent["to"], message))
+            if message["kind"] == "Request":
+                leads = answer["role"] == "leader"
+                call = self._open[name] = _Call(message, node, answer["term"], leads, self._settled)
+                call.agreed = True if leads and self._expecting else None
+                self.calls.append(call)
+            else:
+                self._open[name].reply = message["fields"]
+                self._open[name].reply_term = answer["term"]
+        return answer
+
+
+def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
+    """Runs the adapter in its probe mode, and returns its settings, with notes for the user.
+
+    Raises:
+        ProgramError: The solution misbehaves. A crash counts only if nothing was sent before.
+    """
+    notes = []
+    with contextlib.ExitStack() as stack:
+        run = _Run({
+            node: stack.enter_context(contextlib.closing(Process(list(command), env, 10.0, 1000)))
+            for node in _NODES
+        })  # fmt: skip
+        try:
+            run.play()
+        except ProgramError as error:
+            if error.kind == "hang":
+                sentence = (
+                    "a goroutine of the solution never waits, so virtual time cannot pass: look "
+                    "for a loop without time.Sleep, or for a select with an empty default"
+                )
+                rest = "".join(str(error).partition("\n")[1:])
+                raise ProgramError("hang", sentence + rest) from None
+            if error.kind != "crash" or not run.calls:
+                raise
+            notes.append("The solution crashed in a first, calm run, so less of it is understood.")
+    entries, entry = _find_entries(run)
+    log = _work_out_right_values(run, entries, entry)
+    no_log = not entries and not any(index for index, _ in run.proposed.values())
+    election_only = no_log and (bool(run.proposed) or not run.calls)
+    if not run.calls:
+        notes.append("The solution sent no RPC in 10 s, so it may still be the course's skeleton.")
+    elif election_only:
+        notes.append("Start adds nothing to a log yet, so only elections are tested.")
+    restarts = run.stores or not run.calls
+    if not restarts:
+        notes.append(
+            "The solution does not persist anything yet, so it is tested as with --no-restarts. "
+            "Raft is not safe without persist(), so test again when you have written it."
+        )
+    if run.blocks:
+        notes.append(
+            "The solution holds its mutex while it sleeps or waits for a reply. Meanwhile it "
+            "answers nobody, and a lost reply keeps it waiting for 2 s."
+        )
+    places = {value: index for index, (_, value) in enumerate(log, 1)}
+    renumbered = None in places and any(
+        index and places.get(value, index) != index for value, (index, _) in run.proposed.items()
+    )
+    if renumbered:
+        notes.append("The solution does not count its no-ops, but the indexes shown here do.")
+    methods: dict[str, list[Fields]] = {}
+    for (method, when), (kind, calls) in _groups(run.calls).items():
+        reading = _reading(kind, calls, entries, entry, election_only)
+        methods.setdefault(method, []).append({**reading, "when": dict(when)})
+        notes += _missing(method, reading, election_only)
+    return {
+        "election_only": election_only, "renumbered": renumbered, "methods": methods,
+        "restarts": restarts, "notes": list(dict.fromkeys(notes)),
+    }  # fmt: skip
+
+
+def _find_entries(run: _Run) -> tuple[str | None, dict[str, Fields]]:
+    """Returns the path of the list in which proposed values travel, and the fields of an entry."""
+    found = [
+        (path, inner, entry, run.proposed[value][1])
+        for call in run.calls
+        for path, entries in call.args.items()
+        if isinstance(entries, list)
+        for entry in entries
+        for inner, value in entry.items()
+        if isinstance(value, int) and value in run.proposed
+    ]
+    if len({(path, inner) for path, inner, _, _ in found}) != 1:
+        return None, {}
+    term = _number("term", [(entry, term) for _, _, entry, term in found], [])
+    if term is None:
+        return None, {}
+    return found[0][0], {"term": term, "value": {"path": found[0][1]}}
+
+
+def _work_out_right_values(
+    run: _Run, entries: str | None, entry: dict[str, Fields]
+) -> list[tuple[int, int | None]]:
+    """Fills in each call's right values, and returns the log as (term, value or None)."""
+    log: list[tuple[int, int | None]] = []
+
+    def end(prefix: str, index: int) -> dict[str, int]:
+        return {f"{prefix}_index": index, f"{prefix}_term": log[index - 1][0] if index else 0}
+
+    for call in run.calls:
+        call.right = {"term": call.term}
+        carried = [
+            (one.get(entry["term"]["path"], 0), value if value in run.proposed else None)
+            for one in call.args.get(entries or "", ())
+            for value in [one.get(entry["value"]["path"])]
+        ]
+        new = [one for one in carried if one not in log and one[0] > 0]
+        if new and call.agreed:
+            call.right["leader_commit"] = len(log)
+        log += new
+        if call.agreed is False:
+            continue
+        if not call.leads:
+            call.right |= end("last_log", len(log)) if entries or not run.proposed else {}
+        elif carried and carried[0] in log:
+            call.right |= end("prev_log", log.index(carried[0]))
+        elif call.settled and entries and not carried:
+            call.right |= {**end("prev_log", len(log)), "leader_commit": len(log)}
+    return log
+
+
+def _groups(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]]:
+    """Returns the kind and the calls for each method and each value of the flags that matter."""
+    groups: dict[tuple[str, Any], list[_Call]] = {}
+    seen = {
+        (call.message["method"], path, value)
+        for call in calls
+        for path, value in call.args.items()
+        if isinstance(value, bool) and (not call.leads or "beat" in _name(path))
+    }
+    for call in calls:
+        method = call.message["method"]
+        flags = tuple(
+            (path, value)
+            for path, value in sorted(call.args.items())
+            if {(method, path, True), (method, path, False)} <= seen
+        )
+        groups.setdefault((method, flags), []).append(call)
+    # A leader may still send the last vote requests, and a deposed one its last entries.
+    # A faulty solution may even begin to send entries before it leads.
+    votes = [
+        key
+        for key, group in groups.items()
+        if not group[0].leads and not re.search("append|beat", key[0].lower())
+    ]
+    kinds = dict.fromkeys(groups, "AppendEntries") | dict.fromkeys(votes, "Other")
+    kinds |= {key: "InstallSnapshot" for key in groups if "snap" in key[0].lower()}
+    votes = [key for key in votes if kinds[key] == "Other"]
+    # Of two ways to ask for votes, the one that is used first is the pre-vote.
+    if len(votes) <= 2:
+        kinds |= dict(zip(reversed(votes), ("RequestVote", "PreVote"), strict=False))
+    return {key: (kinds[key], group) for key, group in groups.items()}
+
+
+def _reading(
+    kind: str, calls: list[_Call], entries: str | None, entry: Fields, election_only: bool
+) -> Fields:
+    """Returns where one kind of request and its reply keep the fields of Figure 2."""
+    names, flag = _FIELDS.get(kind, ((), ""))
+    carriers = [call for call in calls if entries and call.args.get(entries)]
+    args: Fields = {}
+    # A field that is ambiguous at first may be clear once the others are found.
+    for name in ("term", *(() if election_only else names)) * 2:
+        if name in args:
+            continue
+        # A heartbeat may name any position, so requests with entries are better evidence.
+        evidence = carriers if carriers and name.startswith("prev") else calls
+        samples = [(call.args, call.right.get(name)) for call in evidence]
+        if kind == "PreVote" and not _number(name, samples, []):
+            samples = [(call.args, call.term + 1) for call in calls]
+        trusted = kind != "AppendEntries" or bool(carriers) or not name.startswith("prev")
+        if source := _number(name, samples, [one["path"] for one in args.values()], trusted):
+            args[name] = source
+    replies = [call for call in calls if call.reply is not None]
+    term = _number("term", [(call.reply or {}, call.reply_term) for call in replies], [])
+    reply = {"term": term} if term else {}
+    if kind == "AppendEntries" and not carriers and "prev_log_index" not in args:
+        if entries or election_only:
+            kind, flag, args = "Heartbeat", "", {"term": args["term"]} if "term" in args else {}
+    elif kind == "AppendEntries" and entries:
+        args["entries"] = {"path": entries}
+    if kind == "PreVote":
+        flag = "vote_granted"
+    if flag and (source := _flag(flag, replies)):
+        reply[flag] = source
+    return {"kind": kind, "args": args, "reply": reply, "entry": entry}
+
+
+def _name(path: str) -> str:
+    return path.rpartition(".")[2].lower().replace("_", "")
+
+
+def _number(
+    name: str, samples: list[tuple[Fields, int | None]], taken: list[str], trusted: bool = True
+) -> Fields | None:
+    """Returns the path of a number and what to add to it, or None if that is not certain.
+
+    Args:
+        name: The field's name in Figure 2.
+        samples: Structs, each with the field's right value if that is known.
+        taken: Paths that have another meaning.
+        trusted: Whether Figure 2's own name is enough. Wrong values in it are then a bug.
+    """
+    paths = {path for one, _ in samples for path, value in one.items() if type(value) is int}
+    is_term = name.endswith("term")
+    # A log that is empty may end in any term.
+    known = [(one, right) for one, right in samples if right or (right == 0 and not is_term)]
+    adds = {
+        path: [right - one[path] for one, right in known if path in one]
+        for path in paths - set(taken)
+    }
+    allowed = [{0}] if is_term else [{0}, {1}, {-1}]
+    fitting = [path for path in adds if set(adds[path]) in allowed]
+    exact = [path for path in adds if _name(path) == _name(name)]
+    named = exact or [path for path in adds if re.search(_NAMES[name], _name(path))]
+    if named or len({right for _, right in known}) < 2:
+        fitting = [path for path in fitting if path in named]
+    if len(fitting) == 1:
+        return {"path": fitting[0], "add": adds[fitting[0]][0]}
+    if trusted and len(exact) == 1:
+        seen = adds[exact[0]]
+        usual = max(seen, key=seen.count, default=0)
+        return {"path": exact[0], "add": usual if {usual} in allowed else 0}
+    return None
+
+
+def _flag(name: str, calls: list[_Call]) -> Fields | None:
+    """Returns where a reply says yes or no, and the values for yes, or None if it is unclear."""
+    values: dict[str, dict[bool | None, set[Any]]] = {}
+    for call in calls:
+        for path, value in (call.reply or {}).items():
+            if isinstance(value, (int, str)):
+                values.setdefault(path, {True: set(), False: set(), None: set()})
+                values[path][call.agreed].add(value)
+    types = {path: type(value) for call in calls for path, value in (call.reply or {}).items()}
+    named = [path for path in values if re.search(_NAMES[name], _name(path))]
+    if len(flags := [path for path in named if types[path] is bool]) == 1:
+        return {"path": flags[0], "yes": [True]}
+    yes = {
+        path: [*seen[True]]
+        for path, seen in values.items()
+        if len(seen[True]) == 1 and seen[False] and not seen[True] & seen[False]
+    }
+    # A number or an empty text may differ by chance, so it needs a name that fits.
+    named += [path for path in values if re.search(_ENUM, _name(path))]
+    texts = [path for path in yes if types[path] is str and yes[path] != [""]]
+    telling = [path for path in yes if types[path] is bool or path in named] or texts
+    return {"path": telling[0], "yes": yes[telling[0]]} if len(telling) == 1 else None
+
+
+def _missing(method: str, reading: Fields, election_only: bool) -> list[str]:
+    """Returns a note if fields of Figure 2 were not found in a method's structs."""
+    kind = reading["kind"]
+    if kind == "Other" or "term" not in reading["args"]:
+        return [f"The RPC {method} was not understood, so it is delivered but not judged."]
+    if kind not in _FIELDS:
+        return []
+    names, flag = _FIELDS[kind]
+    wanted = [*names, "entries"] if kind == "AppendEntries" else names
+    found = reading["args"] | reading["reply"]
+    missing = [name for name in (*(() if election_only else wanted), flag) if name not in found]
+    if not missing:
+        return []
+    return [f"No field of {method} was recognized as {' or '.join(missing)}, so less is checked."]

@@ -1,0 +1,414 @@
+"""Plays the schedules against a program, until it breaks a rule or has passed them all."""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import math
+import os
+import shutil
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+from electionlab._util import system
+from electionlab._util.call_errors import explained
+from electionlab._util.progress import CountCallback, counted, show_status
+from electionlab._util.validation import above_zero, no_such, truth, whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.tools.test_raft import EXAMPLE, course, safety
+from electionlab.tools.test_raft import progress as liveness
+from electionlab.tools.test_raft.golang import NotInstalledError
+from electionlab.tools.test_raft.judge import ONLY_ELECTS
+from electionlab.tools.test_raft.process import ProgramError, require_processes
+from electionlab.tools.test_raft.program import Program
+from electionlab.tools.test_raft.replicas import NotRepeatableError, OutOfTimeError
+from electionlab.tools.test_raft.result import RaftTest
+from electionlab.tools.test_raft.schedule import Outcome, Schedule
+from electionlab.tools.test_raft.shrinking import shrunk, work_limit
+from electionlab.tools.test_raft.statements import STATEMENTS
+from electionlab.tools.test_raft.steps import History, Step
+from electionlab.tools.test_raft.story import Story
+
+_ALL = (
+    {"bare-majority": liveness.SCHEDULES["bare-majority"]} | safety.SCHEDULES | liveness.SCHEDULES
+)
+#: The schedules in the order of a round. Everything needs a leader, and safety matters more than
+#: progress. The random schedules have many runs, and come last because their failures are longer.
+SCHEDULES: dict[str, Schedule] = dict(sorted(_ALL.items(), key=lambda item: item[1].runs > 2))
+#: The rule that each kind of `ProgramError` breaks. The other kinds leave no verdict.
+_MISBEHAVIOUR = {
+    "crash": "no_crash", "hang": "no_hang", "flood": "no_flood", "memory": "memory_limit",
+    "output": "line_protocol",
+}  # fmt: skip
+
+Target = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
+
+
+@explained
+def test_raft(
+    program: Target,
+    *,
+    seed: int = 0,
+    runs: int | None = None,
+    schedule: str | None = None,
+    election_only: bool = False,
+    restarts: bool = True,
+    time_limit_s: float = 600.0,
+    timeout_s: float = 10.0,
+    memory_mb: int = 1000,
+    progress: bool | CountCallback | None = None,
+) -> RaftTest:
+    """Runs a Raft in virtual time, tries to break it, and shrinks the first failing run.
+
+    The program runs with your rights, so use a sandbox for a program that you do not trust.
+
+    Args:
+        program: A folder with a solution of MIT's course 6.5840, a Python file, or a command such
+            as ``["java", "Node"]``. The last two must speak docs/reference/line_protocol.md.
+        seed: The seed of each schedule's first run. The next runs get the next numbers.
+        runs: How many runs each schedule gets. By default, each has a number of its own.
+        schedule: Play only this schedule; docs/reference/test_raft.md lists them.
+        election_only: Test only elections, because the Raft has no log yet. Without this, a
+            program that says that it only elects can fail, but cannot pass.
+        restarts: Whether nodes crash and restart. Turn it off for a Raft that stores nothing yet.
+            A course solution that persists nothing is never restarted, and passes only if this is
+            False.
+        time_limit_s: The real seconds after which the test ends without a verdict.
+        timeout_s: The real seconds that the program may take for one answer.
+        memory_mb: The memory that each of the program's processes may use, in MB.
+        progress: Whether to show a bar, or a function of the finished and the planned runs. By
+            default, a bar appears after two seconds.
+
+    Raises:
+        ValueError: An argument is out of range, or the folder or file does not exist.
+    """
+    seed = whole_number("seed", seed, 0, 2**62)
+    if runs is not None:
+        runs = whole_number("runs", runs, 1, 1_000_000)
+    if schedule is not None and schedule not in SCHEDULES:
+        raise no_such("schedule", schedule, SCHEDULES)
+    if truth("election_only", election_only) and schedule and SCHEDULES[schedule].needs_log:
+        raise ValueError(f"schedule={schedule!r}: needs a log, so election_only must be False")
+    if not truth("restarts", restarts) and schedule and SCHEDULES[schedule].needs_restart:
+        raise ValueError(f"schedule={schedule!r}: needs a restart, so restarts must be True")
+    above_zero("time_limit_s", time_limit_s)
+    timeout_s = above_zero("timeout_s", timeout_s)
+    memory_mb = whole_number("memory_mb", memory_mb, 1)
+    given = _words(program)
+    options = ["--election-only"] if election_only else []
+    options += [] if restarts else ["--no-restarts"]
+    options += [] if timeout_s == 10 else ["--timeout", f"{timeout_s:g}s"]
+    options += [] if memory_mb == 1000 else ["--memory", f"{memory_mb}MB"]
+
+    def repeat(schedule: str | None, seed: int, runs: int | None) -> str:
+        chosen = {"--schedule": schedule, "--seed": seed, "--runs": runs}
+        words = [str(word) for pair in chosen.items() if pair[1] is not None for word in pair]
+        words += [*options, *(["--"] if len(given) > 1 or given[0][:1] == "-" else [])]
+        words += ["--example"] if given == [str(EXAMPLE)] else given
+        return " ".join(["electionlab test-raft", *map(system.shell_word, words)])
+
+    test = _Test(election_only, restarts)
+    with counted(progress, "run") as report, _rare_collections():
+        try:
+            command, env = test.prepare(given)
+            deadline = time.monotonic() + time_limit_s
+
+            def launch(nodes: int) -> Program:
+                made = Program(command, nodes, env=env, timeout_s=timeout_s, memory_mb=memory_mb)
+                made._replicas.deadline, made._replicas.election_only = deadline, election_only
+                made.may_restart = test.restarts
+                return made
+
+            found = test.play(launch, [schedule] if schedule else [*SCHEDULES], seed, runs, report)
+        except ProgramError as error:
+            found = test.misbehaviour(error)
+        except NotInstalledError as error:
+            found = _unknown(str(error))
+        except OutOfTimeError:
+            found = _unknown(f"the time limit of {time_limit_s:g} s ended the test early")
+        finally:
+            test.close()
+    if "rule" in found:
+        statement = STATEMENTS[found["rule"]]
+        found |= {"statement": statement.sentence, "paper": statement.paper}
+    if found["verdict"] == "failed" and test.current:
+        (schedule, seed), runs = test.current, 1
+        found["schedule"] = schedule
+    return RaftTest(**found, **test.coverage(), seed=seed, repeat=repeat(schedule, seed, runs))
+
+
+# Otherwise pytest would collect this function from every test file that imports it.
+test_raft.__test__ = False  # type: ignore[attr-defined]
+
+
+@contextlib.contextmanager
+def _rare_collections() -> Iterator[None]:
+    """Keeps the garbage collector from going through the steps, which have no cycles, so often."""
+    usual = gc.get_threshold()
+    gc.set_threshold(usual[0] and max(usual[0], 100_000), *usual[1:])
+    try:
+        yield
+    finally:
+        gc.set_threshold(*usual)
+
+
+def _words(program: Any) -> list[str]:
+    """Validates a folder, a file or a command, and returns it as the words of a command line."""
+    words = list(program) if isinstance(program, (list, tuple)) else [program]
+    if words and all(isinstance(word, (str, os.PathLike)) for word in words):
+        first = os.fspath(words[0])
+        if isinstance(program, (list, tuple)) or os.path.exists(first) or shutil.which(first):
+            return [os.fspath(word) for word in words]
+    raise ValueError(
+        f"program={program!r}: does not exist; it must be a folder, a Python file or a command"
+    )
+
+
+def _rule(outcome: Outcome) -> str | None:
+    broken = outcome.cluster.history.broken or outcome.stall
+    return broken.rule if broken else None
+
+
+def _restarts(steps: list[Step]) -> int:
+    started = [step.node for step in steps if step.before is None]
+    return len(started) - len(set(started))
+
+
+def _unknown(sentence: str) -> dict[str, Any]:
+    return {"verdict": "unknown", "sentence": sentence}
+
+
+class _Test:
+    """The state of one test. Its methods return a verdict as some attributes of `RaftTest`."""
+
+    def __init__(self, election_only: bool, restarts: bool) -> None:
+        self.election_only, self.restarts = election_only, restarts
+        #: The test that the user has asked for. The program may be fit only for a part of it.
+        self._asked = election_only, restarts
+        #: The schedule and the seed of the latest run.
+        self.current: tuple[str, int] | None = None
+        self._programs: dict[int, Program] = {}
+        self._has_answered = False
+        self._runs: dict[str, int] = {}
+        self._missed: dict[str, Counter[str]] = {}
+        #: How many runs reached their situation and were checked for all rules.
+        self._conclusive = 0
+        self._totals: Counter[str] = Counter()
+        self._unchecked: dict[str, list[str]] = {}
+        self._notes: list[str] = []
+        self._warnings: dict[str, str] = {}
+        self._repeatable: bool | None = None
+
+    def prepare(self, words: list[str]) -> tuple[Sequence[str], Any]:
+        """Returns the command and the environment of a node, and builds a folder's program."""
+        require_processes()
+        if len(words) == 1 and os.path.isdir(words[0]):
+            built = course.build(Path(words[0]))
+            self._notes += built.notes
+            self.restarts &= built.restarts
+            return built.command, built.env
+        if len(words) == 1 and words[0].endswith(".py"):
+            return [sys.executable, os.path.abspath(words[0])], None
+        return words, None
+
+    def close(self) -> None:
+        for program in self._programs.values():
+            program.close()
+            # The user may go on with the result's cluster.
+            program._replicas.deadline = math.inf
+
+    def play(
+        self,
+        launch: Callable[[int], Program],
+        names: list[str],
+        seed: int,
+        runs: int | None,
+        report: CountCallback,
+    ) -> dict[str, Any]:
+        """Plays one run of each schedule in turn, until one fails or all have had their runs."""
+        first = self._programs[3] = launch(3)
+        start = Cluster(first, seed=seed, record=False)
+        start.step()
+        self._has_answered = True
+        self.election_only |= bool(start.history.step.start.get("election_only"))
+        if self.election_only:
+            self._notes.append("only elections were tested, without a log")
+            names = [name for name in names if not SCHEDULES[name].needs_log]
+        if not names:
+            return _unknown("the schedule needs a log, but the program has none")
+        if not self.restarts:
+            self._notes.append("restarts were not tested, so neither was what a node stores")
+            names = [name for name in names if not SCHEDULES[name].needs_restart]
+        if not names:
+            return _unknown("the schedule needs a restart, but the program stores nothing")
+        planned = {name: runs or SCHEDULES[name].runs for name in names}
+        self._runs = dict.fromkeys(planned, 0)
+        for number in range(max(planned.values())):
+            for name in (name for name in planned if number < planned[name]):
+                report(sum(self._runs.values()), sum(planned.values()))
+                nodes = SCHEDULES[name].nodes
+                if nodes not in self._programs:
+                    self._programs[nodes] = launch(nodes)
+                self.current = name, seed + number
+                self._programs[nodes]._replicas.forget()
+                outcome = SCHEDULES[name].play(self._programs[nodes], seed + number, False)
+                self._count(name, outcome)
+                if _rule(outcome):
+                    self._compare(launch(nodes), outcome)
+                    return self._failure(outcome)
+        self._compare(launch(nodes), outcome)
+        total = sum(self._runs.values())
+        count = "1 run" if total == 1 else f"{total:,} runs"
+        sentence = f"no rule {'of elections ' * self.election_only}was broken in {count}"
+        sentence += "" if self.restarts else " without restarts"
+        if 2 * self._conclusive < total:
+            rest = "it" if total == 1 else f"{total - self._conclusive:,} of them"
+            return _unknown(f"{sentence}, but {rest} missed the situation or left rules unchecked")
+        lacks = {}
+        if self.election_only != self._asked[0]:
+            lacks["has no log"] = "--election-only", "election_only=True"
+        if self.restarts != self._asked[1]:
+            lacks["stores nothing"] = "--no-restarts", "restarts=False"
+        if lacks:
+            options, arguments = zip(*lacks.values(), strict=True)
+            return _unknown(
+                f"{sentence}. The rest was not tested, because the program {' and '.join(lacks)}. "
+                f"To ask for just this part, add {' '.join(options)} ({', '.join(arguments)} in "
+                "Python)"
+            )
+        return {"verdict": "passed", "sentence": sentence}
+
+    def _again(self, program: Program, record: bool) -> Outcome:
+        assert self.current is not None
+        name, seed = self.current
+        return SCHEDULES[name].play(program, seed, record)
+
+    def _count(self, name: str, outcome: Outcome) -> None:
+        self._runs[name] += 1
+        if outcome.missed:
+            self._missed.setdefault(name, Counter())[outcome.missed] += 1
+        if outcome.warning:
+            self._warnings.setdefault(name, outcome.warning)
+        history, faults = outcome.cluster.history, outcome.cluster.fault_report
+        steps = [step for step in history.steps() if not step.is_idle]
+        self._totals.update(
+            requests=history.length,
+            elections=len({s.answer["term"] for s in steps if s.answer["role"] == "leader"}),
+            commits=len({entry["index"] for s in steps for entry in s.answer.get("apply", ())}),
+            restarts=_restarts(steps),
+            lost_messages=faults["messages_lost"] + faults["messages_cut"],
+            duplicated_messages=faults["messages_duplicated"],
+        )
+        gaps = self._programs[outcome.cluster.protocol.nodes]._judge(history).gaps
+        self.election_only |= ONLY_ELECTS in gaps.values()  # any node may say so at any start
+        self._conclusive += not outcome.missed and set(gaps.values()) <= {ONLY_ELECTS}
+        for rule, reason in gaps.items():
+            self._unchecked.setdefault(rule, []).append(reason)
+
+    def _compare(self, fresh: Program, outcome: Outcome) -> None:
+        """Plays the latest run again in new processes, to see whether the answers are the same."""
+
+        def answers(history: History) -> list[Any]:
+            return [(step.key, step.answer) for step in history.steps()]
+
+        with fresh, contextlib.suppress(OutOfTimeError):
+            try:
+                again = self._again(fresh, False).cluster.history
+                self._repeatable = answers(again) == answers(outcome.cluster.history)
+            except (ProgramError, NotRepeatableError):
+                self._repeatable = False
+
+    def _failure(self, outcome: Outcome) -> dict[str, Any]:
+        show_status("shrinking a failing run")
+        program, stops = (
+            self._programs[outcome.cluster.protocol.nodes],
+            (OutOfTimeError, ProgramError, NotRepeatableError),
+        )
+        shortest, finished = outcome, True
+        # `outcome` keeps its answers in the record, so the replay need not ask the program.
+        with contextlib.suppress(*stops):
+            again = self._again(program, True)
+            shortest = again if _rule(again) == _rule(outcome) else outcome
+            if shortest.stall and shortest.shrink:
+                go_on, finished = work_limit(program._replicas), False
+                again = shortest.shrink(lambda: go_on(outcome.cluster.event_count))
+                if _rule(again) == _rule(outcome):
+                    shortest, finished = again, go_on(0)
+        cluster = shortest.cluster
+        if cluster.records and cluster.history.broken:
+            cluster, finished = shrunk(cluster, program._replicas)
+        if not finished:
+            self._notes.append("shrinking stopped early, so some steps may be needless")
+        stored = any("store" in step.answer for step in outcome.cluster.history.steps())
+        if _restarts(cluster.history.steps()) and not stored:
+            self._notes.append(
+                "a node restarted, and the program stored nothing in this run. If you have not "
+                "written that part yet, test the rest with --no-restarts (restarts=False in Python)"
+            )
+        found = {"verdict": "failed", "cluster": cluster if cluster.records else None}
+        if shortest.stall and not cluster.history.broken:
+            return found | shortest.stall._asdict()
+        history = cluster.history
+        story, broken = Story(history), history.broken
+        what, _, output = history.step.crash.partition("\n")
+        before = len(Story(outcome.cluster.history).lines)
+        return found | {
+            "rule": broken.rule, "output": output,
+            "sentence": what or story.violation(),
+            "steps": tuple(story.sentences),
+            "steps_before": before if before > len(story.lines) else None,
+        }  # fmt: skip
+
+    def misbehaviour(self, error: ProgramError) -> dict[str, Any]:
+        """Returns the verdict for a program that could not be built, or failed to answer."""
+        sentence, _, output = str(error).partition("\n")
+        found = _unknown(sentence) | {"output": output}
+        # A program that ends before its first answer is like one that does not compile.
+        if error.kind not in _MISBEHAVIOUR or (error.kind == "crash" and not self._has_answered):
+            return found
+        if self.current:
+            program = self._programs[SCHEDULES[self.current[0]].nodes]
+            # The error's traceback keeps the cluster alive.
+            if cluster := program.playing():
+                found["steps"] = tuple(Story(cluster.history).sentences)
+                found["cluster"] = cluster if cluster.records else self._recorded(program, cluster)
+        return found | {"verdict": "failed", "rule": _MISBEHAVIOUR[error.kind]}
+
+    def _recorded(self, program: Program, cluster: Cluster) -> Cluster | None:
+        """Replays the latest run from the known answers, up to the request that has none."""
+        program._replicas.deadline = -math.inf
+        try:
+            self._again(program, True)
+        except OutOfTimeError:
+            again: Cluster = program.playing()
+            # The answers of a schedule's earlier trials may have been forgotten.
+            if again.history and again.history.latest == cluster.history.latest:
+                return again
+        return None
+
+    def coverage(self) -> dict[str, Any]:
+        """Returns the attributes of `RaftTest` that say what was tried."""
+        warnings = list(dict.fromkeys(self._warnings.values()))
+        if any(program._replicas.difference for program in self._programs.values()):
+            self._repeatable = False
+        if self._repeatable is False:
+            warnings.append(
+                "the program does not always give the same answers to the same requests, so the "
+                "same command may give another run"
+            )
+        total = sum(self._runs.values())
+        gaps = {
+            rule: why[0] if len(why) == total else f"in {len(why)} of {total} runs, {why[0]}"
+            for rule, why in self._unchecked.items()
+        }
+        return {
+            "runs": self._runs, "missed": {name: dict(n) for name, n in self._missed.items()},
+            "totals": dict(self._totals), "unchecked": gaps,
+            "notes": tuple(self._notes), "warnings": tuple(warnings),
+            "repeatable": self._repeatable, "election_only": self.election_only,
+            "restarts": self.restarts,
+        }  # fmt: skip

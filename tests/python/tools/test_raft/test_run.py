@@ -1,0 +1,244 @@
+"""`test_raft` and its command: verdicts, shrunk runs, pages and exit codes."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import json
+import re
+import shlex
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+import electionlab as el
+from electionlab.cli import app
+from electionlab.tools.test_raft import EXAMPLE, course, progress, shrinking
+from electionlab.tools.test_raft.judge import CHECKED
+from electionlab.tools.test_raft.statements import STATEMENTS
+from electionlab.tools.test_raft.story import Story
+
+pytestmark = [pytest.mark.needs("posix"), pytest.mark.slow]
+
+RAFT = [sys.executable, str(Path(__file__).with_name("raft.py"))]
+RESTART = {"schedule": "voter-restarts", "runs": 1}
+
+
+@pytest.fixture(autouse=True)
+def in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def changed_example(old: str, new: str) -> str:
+    text = EXAMPLE.read_text(encoding="utf-8")
+    assert old in text
+    Path("node.py").write_text(text.replace(old, new), encoding="utf-8")
+    return "node.py"
+
+
+def command(*words: str) -> tuple[int, dict[str, Any]]:
+    done = CliRunner().invoke(app, ["test-raft", "--json", "--quiet", *words])
+    return done.exit_code, json.loads(done.stdout)
+
+
+def head_of(page: str) -> Any:
+    packed = re.search(r'data-title="[^"]*">([^<]*)', Path(page).read_text("utf-8"))[1]
+    return json.loads(gzip.decompress(base64.b64decode(packed)).partition(b"\n")[0])
+
+
+def test_every_rule_has_a_statement() -> None:
+    assert set(CHECKED) <= set(STATEMENTS)
+
+
+def test_a_failure_has_a_short_run_a_page_and_a_command_that_repeats_it() -> None:
+    Path("test-raft.html").write_text("mine")
+    code, found = command("--example")
+    assert (code, found["rule"], found["repeatable"]) == (1, "one_vote_per_term", True)
+    assert len(found["steps"]) <= 5 < found["steps_before"]
+    later, earlier, restart = (
+        found["steps"][int(n) - 1] for n in re.findall(r"step (\d+)", found["sentence"])
+    )
+    assert later is found["steps"][-1]
+    assert "grants" in earlier
+    assert "restarts" in restart
+    assert earlier.split()[:2] == later.split()[:2]
+    code, again = command(*shlex.split(found["repeat"])[2:])
+    assert (code, again["steps"], sum(again["runs"].values())) == (1, found["steps"], 1)
+    assert found["html"] == again["html"] == "test-raft-2.html"
+    assert Path("test-raft.html").read_text() == "mine"
+    head = head_of(found["html"])
+    assert head["opens_at"] == head["events"] == head["bookmarks"][-1]["event"]
+
+
+def test_a_pass_says_what_was_tried_and_what_was_not() -> None:
+    # The example's bug shows only after a restart.
+    result = el.test_raft(EXAMPLE, runs=1, election_only=True, restarts=False)
+    assert result.totals["restarts"] == 0
+    assert (result.restarts, result.missed) == (False, {})
+    assert "voter-restarts" not in result.runs
+    assert (result.verdict, result.repeatable, result.cluster) == ("passed", True, None)
+    assert result.totals["elections"] > 0 == result.totals["commits"]
+    assert result.election_only
+    assert "figure-8" not in result.runs
+    assert "log_matching" in result.unchecked
+    assert all(name in str(result) for name in (*result.runs, *result.unchecked))
+
+
+def changed_raft(*changes: tuple[str, str]) -> str:
+    text = Path(RAFT[1]).read_text(encoding="utf-8")
+    for old, new in changes:
+        assert old in text
+        text = text.replace(old, new)
+    Path("node.py").write_text(text, encoding="utf-8")
+    return "node.py"
+
+
+def test_a_program_that_stores_nothing_is_told_how_to_test_the_rest() -> None:
+    node = changed_example("self.persist(term=self.term)", "pass")
+    assert "--no-restarts" in str(el.test_raft(node, **RESTART))
+    assert "--no-restarts" not in str(el.test_raft(EXAMPLE, **RESTART))
+    walk = "--schedule", "walk-3", "--runs", "1"
+    code, found = command(node, "--election-only", "--no-restarts", *walk)
+    assert (code, found["restarts"], found["totals"]["restarts"]) == (0, False, 0)
+    assert "--no-restarts" in found["repeat"]
+    assert command(node, "--no-restarts", "--schedule", "voter-restarts")[0] == 2
+
+
+def test_a_program_cannot_pass_by_choosing_a_smaller_test(monkeypatch: pytest.MonkeyPatch) -> None:
+    built = course.Built([sys.executable, str(EXAMPLE)], {}, [], restarts=False)
+    monkeypatch.setattr(course, "build", lambda _: built)
+    both = {"--election-only", "--no-restarts"}
+    for given in ([], ["--election-only"], ["--no-restarts"], [*both]):
+        code, found = command(".", "--schedule", "late-votes", *given)
+        missing = both - set(given)
+        assert (code, found["runs"]) == (3 if missing else 0, {"late-votes": 1})
+        assert both & set(found["sentence"].split()) == missing
+        assert both & set(found["repeat"].split()) == set(given)
+
+
+def test_one_node_that_only_elects_is_enough_to_deny_a_pass() -> None:
+    node = changed_example("election_only = True", "election_only = property(lambda s: s.node > 1)")
+    result = el.test_raft(node, schedule="split-vote")
+    assert (result.verdict, result.election_only) == ("unknown", True)
+
+
+def test_replies_of_an_unknown_kind_neither_fail_nor_pass() -> None:
+    node = changed_raft(("VoteReply", "VoteResponse"), ("vote_reply", "vote_response"))
+    result = el.test_raft(node, schedule="bare-majority")
+    assert result.verdict == "unknown"
+    assert "RequestVoteResponse" in result.unchecked["leader_has_quorum"]
+
+
+def test_a_commit_index_does_not_make_up_for_applying(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(progress, "_PATIENCE", 3)
+    monkeypatch.setattr(progress, "_BLOCKED_MS", 0)
+    node = changed_raft(("self.apply(", "max("), ('- 1]["value"])', '- 1]["term"])'))
+    assert el.test_raft(node, schedule="bare-majority").rule == "majority_commits"
+
+
+def test_a_candidate_that_asks_only_some_nodes_misses_a_situation() -> None:
+    old = "self.peers:\n            self.send(peer, kind"
+    node = changed_raft((old, old.replace("peers", "peers[:1]")))
+    assert "refused-votes" in el.test_raft(node, schedule="refused-votes").missed
+
+
+def test_a_node_that_cannot_be_pickled_passes() -> None:
+    node = changed_raft(("self.votes = set()", "self.votes, self.rule = set(), lambda: 1"))
+    assert el.test_raft(node, schedule="heartbeats").verdict == "passed"
+
+
+def test_a_wake_up_may_be_far_away() -> None:
+    node = changed_raft(("self.random.uniform(150, 300)", "1e11 if self.node == 3 else 200"))
+    assert el.test_raft(node, schedule="heartbeats").verdict == "passed"
+
+
+def test_a_random_run_of_a_program_with_ticks_shrinks_to_a_few_steps() -> None:
+    node = changed_example("in (None, sender)", "in (None, *self.peers)")
+    Path(node).write_text(
+        Path(node).read_text().replace("election_only =", "tick_ms = 10; election_only =")
+    )
+    result = el.test_raft(node, schedule="random-faults", runs=30)
+    assert result.rule == "one_vote_per_term"
+    assert len(result.steps) == 4
+    assert result.cluster.violations[0]["invariant"] == result.rule
+    assert result.cluster.trace.epoch_word == "term"
+    assert "epoch" not in str(result.cluster.trace)
+
+
+def test_shrinking_that_runs_out_of_work_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shrinking, "WORK", 0)
+    result = el.test_raft(EXAMPLE, **RESTART)
+    assert (result.rule, result.steps_before) == ("one_vote_per_term", None)
+    assert any("shrinking" in note for note in result.notes)
+    result.to_html("page.html")
+
+
+def test_a_program_that_never_repeats_itself_still_gets_its_failing_run() -> None:
+    node = changed_example("self.random.uniform", "__import__('random').uniform")
+    result = el.test_raft(node, **RESTART)
+    assert (result.rule, result.repeatable) == ("one_vote_per_term", False)
+    assert result.steps
+    assert result.warnings
+    result.to_html("page.html")
+
+
+def test_a_crash_is_shrunk_and_shows_the_standard_error() -> None:
+    result = el.test_raft(changed_example("self.votes.add(sender)", "1 / 0"), schedule="late-votes")
+    assert (result.verdict, result.rule, len(result.steps)) == ("failed", "no_crash", 3)
+    assert "ZeroDivisionError" in result.output
+
+
+# The first run of bare-majority measures the timeouts, which late-votes does not need.
+@pytest.mark.parametrize("schedule", ["bare-majority", "late-votes"])
+def test_a_wrong_answer_fails_and_shows_the_run_before_it(schedule: str) -> None:
+    wrong = 'self.role = "king"; open("asked", "a", buffering=1).write("once\\n")'
+    result = el.test_raft(changed_example("self.votes.add(sender)", wrong), schedule=schedule)
+    assert (result.verdict, result.rule) == ("failed", "line_protocol")
+    assert list(result.steps) == Story(result.cluster.history).sentences != []
+    result.to_html("page.html")
+    assert len(head_of("page.html")["bookmarks"]) == len(result.steps) + 1
+    assert Path("asked").read_text() == "once\n"
+
+
+def test_the_skeleton_elects_nobody_and_is_never_overwritten() -> None:
+    assert CliRunner().invoke(app, ["test-raft", "--skeleton", "node.py"]).exit_code == 0
+    assert command("--skeleton", "node.py")[0] == 2
+    code, found = command("--election-only", "node.py")
+    assert (code, found["rule"]) == (1, "majority_elects")
+    assert Path(found["html"]).exists()
+
+
+def test_a_test_that_is_cut_short_does_not_pass() -> None:
+    code, found = command("--time-limit", "300ms", "--runs", "100000", "--", *RAFT)
+    assert (code, found["verdict"]) == (3, "unknown")
+
+
+def test_election_only_leaves_out_the_log_of_a_program_that_has_one() -> None:
+    result = el.test_raft(RAFT, schedule="random-faults", runs=1, election_only=True)
+    assert (result.verdict, result.totals["commits"]) == ("passed", 0)
+
+
+@pytest.mark.parametrize(
+    ("words", "code"),
+    [
+        (["missing"], 2),
+        (["--example", "--schedule", "nope"], 2),
+        (["--", "no-such-program", "x"], 3),
+        (["--", sys.executable, "-c", "("], 3),
+    ],
+)
+def test_every_outcome_without_a_verdict_is_json_too(words: list[str], code: int) -> None:
+    exit_code, found = command(*words)
+    assert (exit_code, found["verdict"], found["html"]) == (code, "unknown", None)
+
+
+def test_a_course_solution_without_go_has_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("raft").mkdir()
+    Path("raft/raft.go").write_text("package raft\nfunc Make(peers []*labrpc.ClientEnd) {}\n")
+    monkeypatch.setenv("PATH", "")
+    code, found = command(".")
+    assert (code, found["verdict"]) == (3, "unknown")
+    assert "Go" in found["sentence"]
