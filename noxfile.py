@@ -54,10 +54,22 @@ def protocol(session: nox.Session) -> None:
     need(session, "catch2")
     chosen = f"-DELECTIONLAB_PROTOCOLS={';'.join(session.posargs)}"
     run(
-        session, "cmake", "-S", ".", "-B", "build/dev", "-G", "Ninja", "--log-level=WARNING",
-        "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_CXX_FLAGS_DEBUG=-g1", "-DELECTIONLAB_TESTS=ON",
-        f"-DCMAKE_PREFIX_PATH={ROOT / 'build/debian/usr'}", "-DELECTIONLAB_PRECOMPILE=ON", chosen,
-    )  # fmt: skip
+        session,
+        "cmake",
+        "-S",
+        ".",
+        "-B",
+        "build/dev",
+        "-G",
+        "Ninja",
+        "--log-level=WARNING",
+        "-DCMAKE_BUILD_TYPE=Debug",
+        "-DCMAKE_CXX_FLAGS_DEBUG=-g1",
+        "-DELECTIONLAB_TESTS=ON",
+        f"-DCMAKE_PREFIX_PATH={ROOT / 'build/debian/usr'}",
+        "-DELECTIONLAB_PRECOMPILE=ON",
+        chosen,
+    )
     run(session, "cmake", "--build", "build/dev")
     run(session, "build/dev/core_tests", ",".join(f"[{name}]" for name in session.posargs))
 

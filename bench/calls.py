@@ -46,9 +46,13 @@ def minimal_call() -> Any:
     ).stdout.split()
     suffix = sysconfig.get_config_var("EXT_SUFFIX")
     made: Path = compile_alone(
-        "call/minimal_call.cpp", "-shared", "-fPIC", "-fvisibility=hidden", *flags,
+        "call/minimal_call.cpp",
+        "-shared",
+        "-fPIC",
+        "-fvisibility=hidden",
+        *flags,
         name=f"minimal_call{suffix}",
-    )  # fmt: skip
+    )
     spec = importlib.util.spec_from_file_location("minimal_call", made)
     if spec is None or spec.loader is None:
         raise Missing(f"{made} cannot be loaded")
@@ -81,8 +85,11 @@ class InCpp:
         def count(given: str) -> int:
             result = subprocess.run(
                 [valgrind, "--tool=callgrind", "--callgrind-out-file=/dev/null", self.program],
-                input=given, check=True, capture_output=True, text=True,
-            )  # fmt: skip
+                input=given,
+                check=True,
+                capture_output=True,
+                text=True,
+            )
             return int(result.stderr.rpartition("Collected :")[2].split()[0])
 
         return (count(f"5000\n{EVENTS}\n") - count("5000\n")) / EVENTS

@@ -142,18 +142,32 @@ def count() -> list[Counted]:
         marks = folder / "marks.so"
         built = subprocess.run(
             [cc, "-shared", "-fPIC", "-O2", "-x", "c", "-", "-o", marks],
-            input=MARKS, text=True, capture_output=True,
-        )  # fmt: skip
+            input=MARKS,
+            text=True,
+            capture_output=True,
+        )
         if built.returncode:
             raise Missing(f"valgrind/callgrind.h cannot be used: {built.stderr.strip()[:200]}")
         packages = os.pathsep.join(p for p in sys.path if p.endswith("-packages"))
         quiet = {"PYTHONHASHSEED": "0", "OPENBLAS_NUM_THREADS": "1", "PYTHONPATH": packages}
         result = subprocess.run(
-            [valgrind, "--tool=callgrind", "--instr-atstart=no", "--quiet",
-             f"--callgrind-out-file={folder / 'out'}",
-             sys.executable, "-S", __file__, "--inside", str(_core.__file__), str(marks)],
-            capture_output=True, text=True, env={**os.environ, **quiet},
-        )  # fmt: skip
+            [
+                valgrind,
+                "--tool=callgrind",
+                "--instr-atstart=no",
+                "--quiet",
+                f"--callgrind-out-file={folder / 'out'}",
+                sys.executable,
+                "-S",
+                __file__,
+                "--inside",
+                str(_core.__file__),
+                str(marks),
+            ],
+            capture_output=True,
+            text=True,
+            env={**os.environ, **quiet},
+        )
         if result.returncode:
             raise RuntimeError(f"valgrind failed: {result.stderr.strip()[-1000:]}")
         totals: dict[int, int] = {}
@@ -176,8 +190,10 @@ def main() -> None:
 
     print(f"the engine was compiled by {compiled_by(Path(str(_core.__file__)))}")
     for c in count():
-        print(f"{c.name:<32} {c.instructions:>12,} instructions, {c.done:>8,} {c.unit}s: "
-              f"{c.instructions / c.done:8.1f} each")  # fmt: skip
+        print(
+            f"{c.name:<32} {c.instructions:>12,} instructions, {c.done:>8,} {c.unit}s: "
+            f"{c.instructions / c.done:8.1f} each"
+        )
 
 
 if __name__ == "__main__":

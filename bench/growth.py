@@ -102,16 +102,26 @@ def one_size(name: str, phase: str, nodes: int, wanted: float) -> None:
 
 
 def row(
-    what: str, phase: str, size: int, threads: int, done: int, took: float,
+    what: str,
+    phase: str,
+    size: int,
+    threads: int,
+    done: int,
+    took: float,
     bytes_per_node: int | str = "",
-) -> Row:  # fmt: skip
+) -> Row:
     """What was measured."""
     return {
-        "what": what, "phase": phase, "size": size, "threads": threads,
+        "what": what,
+        "phase": phase,
+        "size": size,
+        "threads": threads,
         "per_second": round(done / took) if took > 0 else "",
         "bytes_per_node": bytes_per_node if size >= LARGE else "",
-        "done": done, "seconds": round(took, 4), "left_out": "",
-    }  # fmt: skip
+        "done": done,
+        "seconds": round(took, 4),
+        "left_out": "",
+    }
 
 
 def in_own_process(name: str, phase: str, nodes: int, wanted: float) -> Row:
@@ -128,8 +138,12 @@ def in_own_process(name: str, phase: str, nodes: int, wanted: float) -> Row:
         why = (done.stderr.strip().splitlines() or [f"ended with {done.returncode}"])[-1]
         why = f"more than {MEMORY >> 30} GiB" if "bad_alloc" in why or "Memory" in why else why
     return dict.fromkeys(COLUMNS, "") | {
-        "what": name, "phase": phase, "size": nodes, "threads": 1, "left_out": why[:80],
-    }  # fmt: skip
+        "what": name,
+        "phase": phase,
+        "size": nodes,
+        "threads": 1,
+        "left_out": why[:80],
+    }
 
 
 def by_nodes(most: int, wanted: float) -> list[Row]:
@@ -161,9 +175,15 @@ def by_trials(most: int) -> list[Row]:
         start = time.perf_counter()
         for first in range(0, trials, BLOCK):
             _core.run_trials(
-                "raft", 5, raft.options, config, experiment,
-                first=first, trials=min(BLOCK, trials - first), threads=threads,
-            )  # fmt: skip
+                "raft",
+                5,
+                raft.options,
+                config,
+                experiment,
+                first=first,
+                trials=min(BLOCK, trials - first),
+                threads=threads,
+            )
         return time.perf_counter() - start
 
     seconds(1000, 2)
@@ -209,9 +229,15 @@ def plot(rows: list[Row], file: Path) -> None:
         ax.plot(list(rate), list(rate.values()), color=colour, zorder=2 + (name in named))
         if name in named:
             ax.annotate(
-                type(make_protocol(name, 3)).__name__, (max(rate), rate[max(rate)]), (4, 0),
-                textcoords="offset points", va="center", color=colour, weight="bold", fontsize=9,
-            )  # fmt: skip
+                type(make_protocol(name, 3)).__name__,
+                (max(rate), rate[max(rate)]),
+                (4, 0),
+                textcoords="offset points",
+                va="center",
+                color=colour,
+                weight="bold",
+                fontsize=9,
+            )
     ax.set(xscale="log", yscale="log", xlabel="nodes", ylabel="events a second")
     for axis in (ax.xaxis, ax.yaxis):
         axis.set_major_formatter("{x:,.0f}")

@@ -157,20 +157,44 @@ def peers(raftscope: Path | None) -> list[Peer]:
 
     delay = f"{DELAY_MS:g}"
     return [
-        Peer(name="by hand, C++", command=by_hand, trials=1_000_000, arguments=(delay, "0"),
-             goal="0.33", same=True, seed_at=3),
+        Peer(
+            name="by hand, C++",
+            command=by_hand,
+            trials=1_000_000,
+            arguments=(delay, "0"),
+            goal="0.33",
+            same=True,
+            seed_at=3,
+        ),
         Peer(name="Rust loop", command=rust, trials=400_000, arguments=(delay,), same=True),
-        Peer(name="etcd's raft, ticks of 1 ms", command=etcd, trials=8000, arguments=("1", delay),
-             goal="100"),
-        Peer(name="etcd's raft, ticks of 5 ms", command=etcd, trials=8000, arguments=("5", delay),
-             goal="100"),
-        Peer(name="Python heap loop", command=heap_loop, trials=20_000, arguments=(delay,),
-             goal="20", same=True),
+        Peer(
+            name="etcd's raft, ticks of 1 ms",
+            command=etcd,
+            trials=8000,
+            arguments=("1", delay),
+            goal="100",
+        ),
+        Peer(
+            name="etcd's raft, ticks of 5 ms",
+            command=etcd,
+            trials=8000,
+            arguments=("5", delay),
+            goal="100",
+        ),
+        Peer(
+            name="Python heap loop",
+            command=heap_loop,
+            trials=20_000,
+            arguments=(delay,),
+            goal="20",
+            same=True,
+        ),
         Peer(name="SimPy", command=simpy, trials=1500, arguments=(delay,), goal="400", same=True),
         Peer(name="Mesa", command=mesa, trials=700, arguments=(delay,), same=True),
-        Peer(name="raftscope's model", command=scope, trials=1000, arguments=(delay,),
-             goal="1,500"),
-    ]  # fmt: skip
+        Peer(
+            name="raftscope's model", command=scope, trials=1000, arguments=(delay,), goal="1,500"
+        ),
+    ]
 
 
 def run(command: Command, trials: int, *arguments: str) -> float:
@@ -265,17 +289,21 @@ def measure(rounds: int, scale: float, found: dict[Peer, Command]) -> None:
             put(peer.name, peer_rate(peer, command, max(100, int(peer.trials * scale))))
             if peer.seed_at == 3:
                 trials = max(100, int(peer.trials * scale))
-                put(f"{peer.name}, writes", run(command, trials, str(trials), f"{DELAY_MS:g}",
-                                                f"{WRITE_MS:g}"))  # fmt: skip
+                put(
+                    f"{peer.name}, writes",
+                    run(command, trials, str(trials), f"{DELAY_MS:g}", f"{WRITE_MS:g}"),
+                )
                 put("two by hand", two_at_once(command, trials, *peer.arguments))
         put("engine, writes", rate_of(WRITES, many))
         put("engine, fitted", rate_of(fig16.FITTED, many // 3))
         put("engine, two threads", rate_of(CONSTANT, 2 * many, threads=2))
 
     header(f"trials, thousands a second: median (range) of {rounds} rounds by turns")
-    names = {"engine, writes": f"engine, writes of {WRITE_MS:g} ms",
-             "engine, fitted": "engine, the latencies fitted to the paper",
-             "two by hand": "by hand, two processes"}  # fmt: skip
+    names = {
+        "engine, writes": f"engine, writes of {WRITE_MS:g} ms",
+        "engine, fitted": "engine, the latencies fitted to the paper",
+        "two by hand": "by hand, two processes",
+    }
     for name, values in rates.items():
         digits = 0 if min(values) > 1e5 else 2
         show(names.get(name, name), [v / 1e3 for v in values], digits=digits)

@@ -95,10 +95,13 @@ def compare_client_go(run: Run) -> dict[str, Comparison]:
     if run["fault"] == "crash":
         return _failovers(run, run["took_ms"], _advise("kubernetes", run["setting"]))
     row = _advise(
-        "kubernetes", run["setting"], api_outage=run["fault"], api_outages_per_hour=1,
+        "kubernetes",
+        run["setting"],
+        api_outage=run["fault"],
+        api_outages_per_hour=1,
         api_outage_ms=tuple(CLIENT_GO["outage_ms"]),
         api_slow_ms=CLIENT_GO["slow_ms"] if run["fault"] == "slow" else None,
-    )  # fmt: skip
+    )
     return {"changes": _changes(run, run["took_ms"], row, 1)}
 
 

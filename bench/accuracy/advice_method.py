@@ -71,9 +71,13 @@ def compare(case: Case) -> tuple[float, int]:
         write = el.actions.command("leader", "Propose", value=1)
         faults.append(el.actions.at_random(write, every_ms=1000, repair_after_ms=False))
     conditions = Conditions(
-        members=case.members, round_trips=place_members(case.round_trip_ms, case.members, None)[1],
-        loss=case.loss, fsync=fsync, writes_per_second=1, stalls=tuple(stalls),
-    )  # fmt: skip
+        members=case.members,
+        round_trips=place_members(case.round_trip_ms, case.members, None)[1],
+        loss=case.loss,
+        fsync=fsync,
+        writes_per_second=1,
+        stalls=tuple(stalls),
+    )
     model = system.model(case.members, *case.setting)
     costs = Costs(system.family, model, conditions, trials=2000, seed=0)
     per_month = costs.network_rate().value
@@ -81,11 +85,16 @@ def compare(case: Case) -> tuple[float, int]:
     # The runs are long, because etcd needs a few terms to settle in one with long timeouts.
     horizon_ms = case.hours * 3_600_000 / len(conditions.leaders) / 2
     runs = el.sweep(
-        model.protocol, {"experiment.leader": conditions.leaders},
+        model.protocol,
+        {"experiment.leader": conditions.leaders},
         experiment=el.experiments.schedule([], until="horizon", horizon_ms=horizon_ms),
-        network=conditions.network(), machine=el.Machine(write_delay_ms=fsync.delay), faults=faults,
-        trials=2, threads=1, progress=False,
-    )  # fmt: skip
+        network=conditions.network(),
+        machine=el.Machine(write_delay_ms=fsync.delay),
+        faults=faults,
+        trials=2,
+        threads=1,
+        progress=False,
+    )
     counted = runs.column("leaderships") - 1
     if case.system == "etcd":
         counted = runs.column("epochs_with_candidates") - runs.column("split_votes")

@@ -21,9 +21,13 @@ class Line(NamedTuple):
 
     def __str__(self) -> str:
         fields = {
-            "start": "", "candidate": "term={0}", "leader": "term={0}", "grant": "term={0} to={1}",
-            "granted": "term={0} from={1}", "accept": "term={0} leader_term={0} from={1}",
-        }.get(self.word, "term={0} vote={1}")  # fmt: skip
+            "start": "",
+            "candidate": "term={0}",
+            "leader": "term={0}",
+            "grant": "term={0} to={1}",
+            "granted": "term={0} from={1}",
+            "accept": "term={0} leader_term={0} from={1}",
+        }.get(self.word, "term={0} vote={1}")
         return f"0 INFO S{self.server} {self.word} {fields.format(self.term, self.peer)}"
 
 

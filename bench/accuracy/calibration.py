@@ -168,20 +168,29 @@ def mistakes() -> None:
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unconditional_put", fenced=False
         )
-        save(run_contest(contest, late_put), "calibration_unconditional_put",
-             "unconditional_put: whoever puts last leads, and the first as well")  # fmt: skip
+        save(
+            run_contest(contest, late_put),
+            "calibration_unconditional_put",
+            "unconditional_put: whoever puts last leads, and the first as well",
+        )
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unread_renewal", fenced=False
         )
-        save(run_contest(contest, pause_past_the_ttl, 1.2), "calibration_unread_renewal",
-             "unread_renewal: after a pause it leads on, beside the new leader",
-             around="pause")  # fmt: skip
+        save(
+            run_contest(contest, pause_past_the_ttl, 1.2),
+            "calibration_unread_renewal",
+            "unread_renewal: after a pause it leads on, beside the new leader",
+            around="pause",
+        )
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         contest = Contest(
             ensemble, contenders=2, ttl_s=1, work_ms=150, recipe="ignored_vanishing", rest_s=0.1
         )
-        save(run_contest(contest, vanishing), "calibration_ignored_vanishing",
-             "ignored_vanishing: the leader has resigned, and nobody leads")  # fmt: skip
+        save(
+            run_contest(contest, vanishing),
+            "calibration_ignored_vanishing",
+            "ignored_vanishing: the leader has resigned, and nobody leads",
+        )
 
 
 def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
@@ -224,10 +233,17 @@ def renewals() -> None:
 ALL: dict[str, Callable[[], None]] = {
     f.__name__: f
     for f in (
-        three_contenders, paused_leader, partition, zookeeper, servers, mistakes, etcd_downtimes,
-        zookeeper_downtimes, renewals,
+        three_contenders,
+        paused_leader,
+        partition,
+        zookeeper,
+        servers,
+        mistakes,
+        etcd_downtimes,
+        zookeeper_downtimes,
+        renewals,
     )
-}  # fmt: skip
+}
 
 if __name__ == "__main__":
     for wanted in sys.argv[1:] or ALL:

@@ -128,9 +128,12 @@ def run_with_faults(seed: int, ms: float = 3000, same_members: bool = False) -> 
         faults = [x for x in faults if not re.search("Voter|Learner|Member", str(dict(x)))]
     slow = [el.actions.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
     cluster = el.Cluster(
-        protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1]),
+        protocol,
+        seed=seed,
+        actions=[*slow, *faults],
+        initial_leader=draw.choice([None, 1]),
         write_mode=draw.choice(["blocking", "pipelined"]),
-    )  # fmt: skip
+    )
     cluster.run(until=ms)
     return cluster.trace
 
@@ -229,9 +232,11 @@ def _accepts(records: Iterator[list[str]], folder: Path) -> bool:
 
 def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
     subprocess.run(
-        [program, folder, "0", str(runs), "2000"], env={**os.environ, "BUG": bug}, check=True,
+        [program, folder, "0", str(runs), "2000"],
+        env={**os.environ, "BUG": bug},
+        check=True,
         capture_output=bool(bug),
-    )  # fmt: skip
+    )
     return [folder / f"{seed}.ndjson" for seed in range(runs)]
 
 

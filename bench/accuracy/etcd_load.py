@@ -114,9 +114,14 @@ class SimulatedLoad:
 
     def __init__(self, preset: str, clients: int, seed: int) -> None:
         self.cluster = el.Cluster(
-            el.presets[preset].make(3, log=True), machine=el.Machine(write_delay_ms=WRITE_MS),
-            network=LOOPBACK, write_mode="pipelined", initial_leader=1, seed=seed, record=False,
-        )  # fmt: skip
+            el.presets[preset].make(3, log=True),
+            machine=el.Machine(write_delay_ms=WRITE_MS),
+            network=LOOPBACK,
+            write_mode="pipelined",
+            initial_leader=1,
+            seed=seed,
+            record=False,
+        )
         self.cluster.run_for(500 + 100 * random.Random(-seed).random())
         self.commits = 0
         self._propose(clients)

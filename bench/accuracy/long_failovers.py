@@ -78,11 +78,16 @@ def coverage(seeds: int, settings: list[tuple[float, int, float]]) -> bool:
         truth = known(above_ms)
         found = [
             el.sweeps.tail(
-                RAFT, above_ms, measure="elected_ms", seed=seed, particles=particles,
-                relative_error=error, **SIMPLE,
+                RAFT,
+                above_ms,
+                measure="elected_ms",
+                seed=seed,
+                particles=particles,
+                relative_error=error,
+                **SIMPLE,
             )
             for seed in range(seeds)
-        ]  # fmt: skip
+        ]
         covers = np.mean([one.low <= truth <= one.high for one in found])
         ratio = np.mean([one.value for one in found]) / truth
         print(

@@ -77,10 +77,15 @@ def estimate(case: Case, **options: Any) -> el.sweeps.Estimate:
 def count(case: Case) -> tuple[int, float]:
     """The elections in plain simulations of ten minutes each, and their rate per month."""
     runs = el.sweep(
-        case.protocol, network=case.network, machine=case.machine, faults=case.faults,
+        case.protocol,
+        network=case.network,
+        machine=case.machine,
+        faults=case.faults,
         experiment=el.experiments.schedule([], leader=1, until="horizon", horizon_ms=HOUR_MS / 6),
-        trials=round(6 * case.hours), threads=1, progress=False,
-    )  # fmt: skip
+        trials=round(6 * case.hours),
+        threads=1,
+        progress=False,
+    )
     won = runs.column("leaderships") - 1
     if case.faults:  # A leader that resumes after a stall would count as a leadership.
         won = runs.column("epochs_with_candidates") - runs.column("split_votes")

@@ -93,10 +93,14 @@ class Reproduction:
             entries.append((points, f"measured{suffix}"))
             if "closed_form" in rows:
                 (line,) = ax.plot(
-                    x, rows.closed_form, color=colour, linewidth=1.2,
-                    linestyle="none" if named else "--", marker="_" if named else None,
+                    x,
+                    rows.closed_form,
+                    color=colour,
+                    linewidth=1.2,
+                    linestyle="none" if named else "--",
+                    marker="_" if named else None,
                     markersize=16,
-                )  # fmt: skip
+                )
                 entries.append((line, f"closed form{suffix}"))
             if "quoted" in rows:
                 (cross,) = ax.plot(x, rows.quoted, "x", color="black", markersize=7)
@@ -136,9 +140,13 @@ def _measure(
 ) -> list[npt.NDArray[Any]]:
     """A column of trials for each point: from the leader's failure until a server leads."""
     experiment = schedule(
-        what, measure_from=first, leader=1, lost_leader_only=True, until="elected",
+        what,
+        measure_from=first,
+        leader=1,
+        lost_leader_only=True,
+        until="elected",
         horizon_ms=_HORIZON_MS,
-    )  # fmt: skip
+    )
     found = sweep(points[0]["protocol"], points, experiment=experiment, measures=[measure], **how)
     return [complete(point)[measure] for point in found]
 
@@ -157,9 +165,12 @@ def _raft(
 
 
 def first_timeouts(
-    servers: Sequence[int] = (2, 3, 4, 6, 8), trials: int = 20_000, *, seed: int = 1,
+    servers: Sequence[int] = (2, 3, 4, 6, 8),
+    trials: int = 20_000,
+    *,
+    seed: int = 1,
     threads: int = 0,
-) -> Reproduction:  # fmt: skip
+) -> Reproduction:
     """How far into the range of the timeouts the first of s servers times out: 1 / (s + 1).
 
     The leader fails just after all servers have received its heartbeat.
@@ -240,9 +251,14 @@ def split_votes(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Rep
 
 
 def terms_needed(
-    latencies: Sequence[float] = (0.05, 0.1, 0.15, 0.2, 0.25, 0.3), trials: int = 20_000, *,
-    nodes: int = 5, failed: int = 2, seed: int = 1, threads: int = 0,
-) -> Reproduction:  # fmt: skip
+    latencies: Sequence[float] = (0.05, 0.1, 0.15, 0.2, 0.25, 0.3),
+    trials: int = 20_000,
+    *,
+    nodes: int = 5,
+    failed: int = 2,
+    seed: int = 1,
+    threads: int = 0,
+) -> Reproduction:
     """How many terms an election takes, beside 1 / (1 - share of split first terms).
 
     That formula assumes that all terms are alike. But after a split vote the timers start at
@@ -302,10 +318,17 @@ def wan(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Reproductio
     points = [_raft(5, (30.0, 40.0), failed, 300.0) for failed, _, _ in QUOTED_WAN]
     found = _measure("elected_ms", points, trials=trials, seed=seed, threads=threads)
     rows = [
-        (failed, float(took.mean()), *of_mean(took), mean_ms,
-         float(np.quantile(took, 0.999)), *of_quantile(took, 0.999), slowest_ms)
+        (
+            failed,
+            float(took.mean()),
+            *of_mean(took),
+            mean_ms,
+            float(np.quantile(took, 0.999)),
+            *of_quantile(took, 0.999),
+            slowest_ms,
+        )
         for (failed, mean_ms, slowest_ms), took in zip(QUOTED_WAN, found, strict=True)
-    ]  # fmt: skip
+    ]
     names = "failed measured low high quoted p999_ms p999_low_ms p999_high_ms quoted_p999_ms"
     return Reproduction(
         title="A cluster across a continent",
@@ -316,9 +339,14 @@ def wan(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Reproductio
 
 
 def overall(
-    ranges: Sequence[float] = (2, 3, 4, 6, 8, 10, 15, 20, 30), trials: int = 5000, *,
-    nodes: int = 5, failed: Sequence[int] = (1, 2), seed: int = 1, threads: int = 0,
-) -> Reproduction:  # fmt: skip
+    ranges: Sequence[float] = (2, 3, 4, 6, 8, 10, 15, 20, 30),
+    trials: int = 5000,
+    *,
+    nodes: int = 5,
+    failed: Sequence[int] = (1, 2),
+    seed: int = 1,
+    threads: int = 0,
+) -> Reproduction:
     """The whole time without a leader over the range of the timeouts, both in one-way latencies.
 
     The range should be at least ten times the latency. A narrower range makes split votes
@@ -344,10 +372,15 @@ def overall(
         above_zero("ranges", wide)
     pairs = [(wide, down) for down in failed for wide in ranges]
     points = [
-        _raft(nodes, latency_ms, down, wide * latency_ms,
-              **{"experiment.at_ms": (0.0, wide * latency_ms / 2)})
+        _raft(
+            nodes,
+            latency_ms,
+            down,
+            wide * latency_ms,
+            **{"experiment.at_ms": (0.0, wide * latency_ms / 2)},
+        )
         for wide, down in pairs
-    ]  # fmt: skip
+    ]
     found = _measure("elected_ms", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for (wide, down), times in zip(pairs, found, strict=True):
@@ -365,9 +398,12 @@ def overall(
 
 
 def swim_detection(
-    nodes: Sequence[int] = (3, 4, 6, 9, 14, 20, 32), trials: int = 20_000, *, seed: int = 1,
+    nodes: Sequence[int] = (3, 4, 6, 9, 14, 20, 32),
+    trials: int = 20_000,
+    *,
+    seed: int = 1,
     threads: int = 0,
-) -> Reproduction:  # fmt: skip
+) -> Reproduction:
     """How many protocol periods of SWIM pass until somebody probes a crashed member.
 
     A member crashes when a period begins, and no message is lost, so the first indirect ping
@@ -391,20 +427,28 @@ def swim_detection(
     """
     period_ms, ping_timeout_ms = 100.0, 20.0
     options = {
-        "period_ms": period_ms, "ping_timeout_ms": ping_timeout_ms,
+        "period_ms": period_ms,
+        "ping_timeout_ms": ping_timeout_ms,
         "suspicion_timeout_ms": _HORIZON_MS,
-    }  # fmt: skip
+    }
     pairs = [(whole_number("nodes", n, 3, 1000), turn) for turn in (False, True) for n in nodes]
     points = [
-        {"protocol": make_protocol("swim", count, {**options, "round_robin": in_turn}),
-         "network.one_way_delay_ms": 1.0}
+        {
+            "protocol": make_protocol("swim", count, {**options, "round_robin": in_turn}),
+            "network.one_way_delay_ms": 1.0,
+        }
         for count, in_turn in pairs
-    ]  # fmt: skip
+    ]
     back = actions.when(actions.restart(1), message="PingReq")
     found = _measure(
-        "elected_ms", points, [(0.0, back), (0.0, actions.crash(1))], 1,
-        trials=trials, seed=seed, threads=threads,
-    )  # fmt: skip
+        "elected_ms",
+        points,
+        [(0.0, back), (0.0, actions.crash(1))],
+        1,
+        trials=trials,
+        seed=seed,
+        threads=threads,
+    )
     rows = []
     for (count, in_turn), times in zip(pairs, found, strict=True):
         periods = np.floor((times - ping_timeout_ms) / period_ms) + 1

@@ -123,9 +123,15 @@ def findings(programs: dict[str, Any]) -> set[str]:
         rule = f"`{result.rule}`" if result.rule else result.sentence
         runs, steps = sum(result.runs.values()), len(result.steps) or ""
         _row(
-            name, result.verdict, rule, result.schedule or "", runs, steps, f"{seconds:.1f}",
+            name,
+            result.verdict,
+            rule,
+            result.schedule or "",
+            runs,
+            steps,
+            f"{seconds:.1f}",
             f"{1 - shares[0]:.0%}",
-        )  # fmt: skip
+        )
         if result.verdict == "failed":
             failed.add(name)
     print(f"{len(failed)} of {len(programs)} failed, with seed {SEED}")
@@ -154,14 +160,21 @@ def clean(runs: int, names: list[str]) -> bool:
         elects = name == "election-only"
         played = sum(not elects or not each.needs_log for each in SCHEDULES.values())
         result, seconds, shares = timed(
-            command(variant), election_only=elects, runs=math.ceil(runs / played),
+            command(variant),
+            election_only=elects,
+            runs=math.ceil(runs / played),
             time_limit_s=600 + runs,
-        )  # fmt: skip
+        )
         missed = sum(sum(reasons.values()) for reasons in result.missed.values())
         _row(
-            name, result.verdict, sum(result.runs.values()), missed, len(result.warnings),
-            f"{seconds:.1f}", *(f"{share:.0%}" for share in shares),
-        )  # fmt: skip
+            name,
+            result.verdict,
+            sum(result.runs.values()),
+            missed,
+            len(result.warnings),
+            f"{seconds:.1f}",
+            *(f"{share:.0%}" for share in shares),
+        )
         if result.verdict != "passed":
             print(result, file=sys.stderr)
             passed = False

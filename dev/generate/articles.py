@@ -213,51 +213,92 @@ PAUSES_MS = range(20, 501, 20)
 
 FIGURES = {
     "same_timeout": Figure(
-        "Timeout of every node", range(100, 251, 10), 150, MS,
-        lambda ms: failover((ms, ms)), "failover"),
+        "Timeout of every node",
+        range(100, 251, 10),
+        150,
+        MS,
+        lambda ms: failover((ms, ms)),
+        "failover",
+    ),
     "head_start": Figure(
-        "Node 3 times out earlier by", range(21), 0, MS,
-        lambda ms: failover((150, 150), head_start_ms=ms), "failover"),
+        "Node 3 times out earlier by",
+        range(21),
+        0,
+        MS,
+        lambda ms: failover((150, 150), head_start_ms=ms),
+        "failover",
+    ),
     "draws": Figure(
-        "Run", range(1, 13), 1, "{} of 12", lambda seed: failover((150, 180), seed=seed),
-        "failover"),
+        "Run", range(1, 13), 1, "{} of 12", lambda seed: failover((150, 180), seed=seed), "failover"
+    ),
     "width": Figure(
         "Range of the timeout",
         [(150, 150 + ms) for ms in (1, 2, 5, 10, 15, 20, 30, 50, 75, 100, 150, 250, 350, 450)],
-        (150, 160), RANGE, Elections),
+        (150, 160),
+        RANGE,
+        Elections,
+    ),
     "delay": Figure(
-        "Message delay", [(ms, 2 * ms) for ms in (1, 2, 3, 5, 7, 10, 15, 20, 25, 30)], (5, 10),
-        RANGE, lambda ms: Elections((150, 200), ms)),
+        "Message delay",
+        [(ms, 2 * ms) for ms in (1, 2, 3, 5, 7, 10, 15, 20, 25, 30)],
+        (5, 10),
+        RANGE,
+        lambda ms: Elections((150, 200), ms),
+    ),
     "too_short": Figure(
-        "Range of the timeout", [(ms, 2 * ms) for ms in (20, 25, 30, 35, 40, 45, 55, 75, 100, 150)],
-        (150, 300), RANGE, lambda ms: healthy(ms[0]), "elections"),
-
-    "silence": Figure(
-        "The leader", ["crashes", "is cut off"], "crashes", "{}", silence, "leaders"),
+        "Range of the timeout",
+        [(ms, 2 * ms) for ms in (20, 25, 30, 35, 40, 45, 55, 75, 100, 150)],
+        (150, 300),
+        RANGE,
+        lambda ms: healthy(ms[0]),
+        "elections",
+    ),
+    "silence": Figure("The leader", ["crashes", "is cut off"], "crashes", "{}", silence, "leaders"),
     "votes": Figure(
-        "Votes needed to lead", range(1, 6), 1, "{} of 5", lambda votes: split(5, votes, 2),
-        "leaders"),
+        "Votes needed to lead",
+        range(1, 6),
+        1,
+        "{} of 5",
+        lambda votes: split(5, votes, 2),
+        "leaders",
+    ),
     "half": Figure(
-        "The network splits into", range(1, 6), 1, lambda side: f"{side} and {6 - side} nodes",
-        lambda side: split(6, 3, side), "leaders"),
+        "The network splits into",
+        range(1, 6),
+        1,
+        lambda side: f"{side} and {6 - side} nodes",
+        lambda side: split(6, 3, side),
+        "leaders",
+    ),
     "forgetful": Figure(
-        "Node 2 keeps its vote", ["on disk", "only in memory"], "on disk", "{}", forgetful,
-        "leaders"),
+        "Node 2 keeps its vote",
+        ["on disk", "only in memory"],
+        "on disk",
+        "{}",
+        forgetful,
+        "leaders",
+    ),
     "size": Figure("Size of the cluster", range(3, 8), 3, "{} nodes", two_down, "leaders"),
     "old_leader": Figure(
-        "Nodes on the side of node 1", range(1, 5), 4, "{} of 5", old_leader, "answers"),
-
+        "Nodes on the side of node 1", range(1, 5), 4, "{} of 5", old_leader, "answers"
+    ),
     "lease": Figure("The lease lasts", range(100, 401, 50), 400, MS, crashed_holder, "gap"),
     "pause": Figure("Node 1 freezes for", PAUSES_MS, 40, MS, frozen_holder, "writes"),
     "moment": Figure(
-        "Node 1 freezes at", range(65, 216, 10), 85, MS, lambda ms: frozen_holder(400, ms),
-        "writes"),
+        "Node 1 freezes at", range(65, 216, 10), 85, MS, lambda ms: frozen_holder(400, ms), "writes"
+    ),
     "slow_write": Figure(
-        "The last write of node 1 takes", range(10, 511, 20), 10, MS, slow_write, "writes"),
+        "The last write of node 1 takes", range(10, 511, 20), 10, MS, slow_write, "writes"
+    ),
     "fenced": Figure(
-        "Node 1 freezes for", PAUSES_MS, 40, MS, lambda ms: frozen_holder(ms, fencing="token"),
-        "writes"),
-}  # fmt: skip
+        "Node 1 freezes for",
+        PAUSES_MS,
+        40,
+        MS,
+        lambda ms: frozen_holder(ms, fencing="token"),
+        "writes",
+    ),
+}
 
 
 def write(name: str, folder: Path) -> Path:

@@ -79,8 +79,16 @@ def main() -> int:
         write_contents(folder / "files", INCOMPLETE if given.incomplete else None)
         for file, settings in SETTINGS.items():
             (folder / file).write_text(json.dumps(settings), encoding="utf-8")
-        command = [sys.executable, "-m", "jupyterlite_core", "build", f"--output-dir={out}",
-                   "--apps=lab", "--no-sourcemaps", "--no-unused-shared-packages"]  # fmt: skip
+        command = [
+            sys.executable,
+            "-m",
+            "jupyterlite_core",
+            "build",
+            f"--output-dir={out}",
+            "--apps=lab",
+            "--no-sourcemaps",
+            "--no-unused-shared-packages",
+        ]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(f"{done.stdout}{done.stderr}error: jupyter lite build failed")
@@ -131,10 +139,13 @@ def write_pyodide(wheel: Path, pyodide: Path, out: Path, left_out: Collection[st
 def applies(need: Requirement, info: dict[str, str], extra: str = "") -> bool:
     """Whether a requirement holds in Pyodide. pip would answer that for this machine instead."""
     browser = {
-        "sys_platform": "emscripten", "platform_system": "Emscripten", "extra": extra,
-        "platform_machine": info["arch"], "python_full_version": info["python"],
+        "sys_platform": "emscripten",
+        "platform_system": "Emscripten",
+        "extra": extra,
+        "platform_machine": info["arch"],
+        "python_full_version": info["python"],
         "python_version": info["python"].rpartition(".")[0],
-    }  # fmt: skip
+    }
     return not need.marker or need.marker.evaluate(browser)
 
 
@@ -150,9 +161,18 @@ def pinned(name: str, info: dict[str, str]) -> str:
 def download(requirements: list[str], info: dict[str, str], out: Path) -> set[Path]:
     """Fetches wheels that run in Pyodide into the folder, and returns their paths."""
     before = set(out.iterdir())
-    command = [sys.executable, "-m", "pip", "download", "-q", "--no-deps", "--only-binary=:all:",
-               f"--python-version={info['python']}", f"--dest={out}",
-               f"--platform=pyemscripten_{info['abi_version']}_{info['arch']}"]  # fmt: skip
+    command = [
+        sys.executable,
+        "-m",
+        "pip",
+        "download",
+        "-q",
+        "--no-deps",
+        "--only-binary=:all:",
+        f"--python-version={info['python']}",
+        f"--dest={out}",
+        f"--platform=pyemscripten_{info['abi_version']}_{info['arch']}",
+    ]
     subprocess.run([*command, *requirements], check=True)
     return set(out.iterdir()) - before
 
@@ -172,9 +192,13 @@ def describe(wheel: Path, info: dict[str, str], extras: Collection[str] = ()) ->
     ]
     module = wheel.name.split("-")[0]
     return identify(wheel) | {
-        "name": canonicalize_name(module), "imports": [module], "depends": depends,
-        "install_dir": "site", "package_type": "package", "unvendored_tests": False,
-    }  # fmt: skip
+        "name": canonicalize_name(module),
+        "imports": [module],
+        "depends": depends,
+        "install_dir": "site",
+        "package_type": "package",
+        "unvendored_tests": False,
+    }
 
 
 # --- the files that the reader sees ---------------------------------------------------------------

@@ -16,8 +16,21 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def main() -> int:
-    command = [sys.executable, "-m", "sphinx", "-b", "html", "-W", "--keep-going", "-q",
-               "-c", "docs/site", *sys.argv[1:], ".", "build/site"]  # fmt: skip
+    command = [
+        sys.executable,
+        "-m",
+        "sphinx",
+        "-b",
+        "html",
+        "-W",
+        "--keep-going",
+        "-q",
+        "-c",
+        "docs/site",
+        *sys.argv[1:],
+        ".",
+        "build/site",
+    ]
     done = subprocess.run(command, cwd=ROOT, check=False)
     if done.returncode == 0:
         print("the site is in build/site: open index.html there")

@@ -115,9 +115,13 @@ def test_bad_calibration_input_is_refused(tmp_path: Path) -> None:
 def rises(**options: object) -> list[int]:
     """The increase of the term in each of 400 elections after a crash. T is five ticks."""
     protocol = el.presets["etcd"].make(
-        3, election_timeout_ms=(150, 270), heartbeat_interval_ms=30, tick_ms=30, pre_vote=False,
+        3,
+        election_timeout_ms=(150, 270),
+        heartbeat_interval_ms=30,
+        tick_ms=30,
+        pre_vote=False,
         **options,
-    )  # fmt: skip
+    )
     found = []
     for seed in range(400):
         cluster = el.Cluster(protocol, network=el.Network(one_way_delay_ms=0.2), seed=seed)
@@ -148,9 +152,15 @@ def test_raft_with_stickiness_by_ticks_elects_after_a_partition_and_a_pause(
     option: dict[str, object],
 ) -> None:
     protocol = el.Raft(
-        5, timeout_policy="quantised", tick_ms=30, election_timeout_ms=(150, 270),
-        heartbeat_interval_ms=30, leader_stickiness=True, stickiness_by_ticks=True, **option,
-    )  # fmt: skip
+        5,
+        timeout_policy="quantised",
+        tick_ms=30,
+        election_timeout_ms=(150, 270),
+        heartbeat_interval_ms=30,
+        leader_stickiness=True,
+        stickiness_by_ticks=True,
+        **option,
+    )
     for seed in range(5):
         cluster = el.Cluster(protocol, seed=seed)
         leader = cluster.run_until_leader(agreed=True)

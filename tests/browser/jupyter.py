@@ -42,14 +42,23 @@ def jupyterlab(folder: Path) -> Iterator[str]:
     with log.open("w") as out:
         server = subprocess.Popen(
             [
-                sys.executable, "-m", "jupyterlab", "--no-browser", "--ip=127.0.0.1",
-                "--allow-root", f"--port={port}", "--ServerApp.port_retries=0",
-                f"--IdentityProvider.token={token}", f"--ServerApp.root_dir={folder}",
+                sys.executable,
+                "-m",
+                "jupyterlab",
+                "--no-browser",
+                "--ip=127.0.0.1",
+                "--allow-root",
+                f"--port={port}",
+                "--ServerApp.port_retries=0",
+                f"--IdentityProvider.token={token}",
+                f"--ServerApp.root_dir={folder}",
                 "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
                 "--LabApp.expose_app_in_browser=True",
             ],
-            env=os.environ | own | {"MPLBACKEND": "agg"}, stdout=out, stderr=subprocess.STDOUT,
-        )  # fmt: skip
+            env=os.environ | own | {"MPLBACKEND": "agg"},
+            stdout=out,
+            stderr=subprocess.STDOUT,
+        )
 
     def answers() -> bool:
         assert server.poll() is None, log.read_text()
@@ -72,10 +81,16 @@ def jupyterlab(folder: Path) -> Iterator[str]:
 
 def notebook(path: Path, *cells: str) -> None:
     code = [
-        {"cell_type": "code", "id": f"c{i}", "metadata": {}, "source": text, "outputs": [],
-         "execution_count": None}
+        {
+            "cell_type": "code",
+            "id": f"c{i}",
+            "metadata": {},
+            "source": text,
+            "outputs": [],
+            "execution_count": None,
+        }
         for i, text in enumerate(cells)
-    ]  # fmt: skip
+    ]
     kernel = {"name": "python3", "display_name": "Python 3", "language": "python"}
     about = {"cells": code, "metadata": {"kernelspec": kernel}, "nbformat": 4, "nbformat_minor": 5}
     path.write_text(json.dumps(about), encoding="utf-8")

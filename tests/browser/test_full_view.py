@@ -165,8 +165,17 @@ def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(
         expect_role(page, other, ", candidate")
         watched.screenshot("timed-out")
         journal = [e["do"]["action"] for e in cluster._journal() if "do" in e]
-        assert journal == ["drop", "duplicate", "delay", "deliver", "crash", "restart", "pause",
-                           "resume", "fire"]  # fmt: skip
+        assert journal == [
+            "drop",
+            "duplicate",
+            "delay",
+            "deliver",
+            "crash",
+            "restart",
+            "pause",
+            "resume",
+            "fire",
+        ]
 
         trace = download(page, "trace", tmp_path / "run.jsonl")
         assert el.Trace.load(trace).replay().fingerprint == cluster.fingerprint

@@ -154,8 +154,11 @@ def stories(tmp_path_factory: Any) -> Path:
 @pytest.mark.parametrize("screen", SCREENS, ids=lambda screen: str(screen[0]))
 def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen: Any) -> None:
     name, width, height, dark, large = screen
-    options = {"viewport": {"width": width, "height": height}, "reduced_motion": "reduce",
-               "color_scheme": "dark" if dark else "light"}  # fmt: skip
+    options = {
+        "viewport": {"width": width, "height": height},
+        "reduced_motion": "reduce",
+        "color_scheme": "dark" if dark else "light",
+    }
     with Watched(browser, **options) as watched:
         page = watched.page
         page.goto(stories.as_uri())

@@ -121,8 +121,14 @@ def test_the_options_fit_a_phone(site: Path, browser: Any) -> None:
 
 
 def test_axe_finds_nothing_serious_on_each_kind_of_page(site: Path, browser: Any) -> None:
-    texts = ("docs/index", "docs/guides/research", "docs/protocols/ring", "docs/glossary",
-             "notebooks/13_measure_the_trade_off_table", "docs/reference/api")  # fmt: skip
+    texts = (
+        "docs/index",
+        "docs/guides/research",
+        "docs/protocols/ring",
+        "docs/glossary",
+        "notebooks/13_measure_the_trade_off_table",
+        "docs/reference/api",
+    )
     view, found = {"width": 1280, "height": 720}, {}
     with Watched(browser, viewport=view, reduced_motion="reduce") as watched:
         page = watched.page

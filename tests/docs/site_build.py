@@ -16,9 +16,22 @@ DRAWN = ("double-vote", "figure-8")
 
 
 def build(texts: Path, out: Path) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "sphinx", "-W", "--keep-going", "-q", "-b", "html",
-               "-c", str(ROOT / "docs/site"), "-D", f"museum_figures={','.join(DRAWN)}",
-               str(texts), str(out)]  # fmt: skip
+    command = [
+        sys.executable,
+        "-m",
+        "sphinx",
+        "-W",
+        "--keep-going",
+        "-q",
+        "-b",
+        "html",
+        "-c",
+        str(ROOT / "docs/site"),
+        "-D",
+        f"museum_figures={','.join(DRAWN)}",
+        str(texts),
+        str(out),
+    ]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 

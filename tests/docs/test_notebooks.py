@@ -178,8 +178,9 @@ def test_splitting_an_output_stream_is_not_a_difference(tmp_path: Path) -> None:
     whole, pieces = notebook_of("..."), notebook_of("...")
     whole.cells[0].outputs = [nbformat.v4.new_output("stream", text="a\nb\n")]
     pieces.cells[0].outputs = [
-        nbformat.v4.new_output("stream", text="a\n"), nbformat.v4.new_output("stream", text="b\n"),
-    ]  # fmt: skip
+        nbformat.v4.new_output("stream", text="a\n"),
+        nbformat.v4.new_output("stream", text="b\n"),
+    ]
     assert notebooks.differences(whole, pieces) == []
     notebooks.write(tmp_path / "whole", whole)
     notebooks.write(tmp_path / "pieces", pieces)

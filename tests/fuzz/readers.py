@@ -161,12 +161,20 @@ def _try(name: str, read: Callable[[Path], object]) -> Callable[[bytes], bool]:
 
 def _tasks() -> list[bytes]:
     task = {
-        "name": "t", "title": "A task.", "protocol": "zk_lock", "nodes": [3, 5],
-        "options": {"flavour": "kafka"}, "free_options": ["unfenced"], "forbidden": ["crash"],
+        "name": "t",
+        "title": "A task.",
+        "protocol": "zk_lock",
+        "nodes": [3, 5],
+        "options": {"flavour": "kafka"},
+        "free_options": ["unfenced"],
+        "forbidden": ["crash"],
         "goals": {"two_leaders_at_once": {"at_least_ms": 200}, "split_vote": {"at_least": 1}},
-        "faults_at_most": 2, "delay_at_most_ms": 10.0, "own_network": True, "own_machines": False,
+        "faults_at_most": 2,
+        "delay_at_most_ms": 10.0,
+        "own_network": True,
+        "own_machines": False,
         "resource": None,
-    }  # fmt: skip
+    }
     return [json.dumps(task).encode()]
 
 
@@ -246,9 +254,17 @@ def _read_result(data: bytes) -> bool:
     import pyarrow as pa
     from pyarrow import parquet
 
-    table = pa.table({"point": [0, 0], "trial": [0, 1], "nodes": [3, 3], "measured": [True, True],
-                      "censored": [False, False], "violated": [False, False],
-                      "agreed_ms": [1.0, 2.0]})  # fmt: skip
+    table = pa.table(
+        {
+            "point": [0, 0],
+            "trial": [0, 1],
+            "nodes": [3, 3],
+            "measured": [True, True],
+            "censored": [False, False],
+            "violated": [False, False],
+            "agreed_ms": [1.0, 2.0],
+        }
+    )
     path = _file("result.parquet", b"")
     parquet.write_table(table.replace_schema_metadata({_METADATA: data}), path)
     try:

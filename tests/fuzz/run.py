@@ -55,8 +55,15 @@ def run(name: str, seconds: int) -> bool:
         build()
         corpus = FOLDER / name
         corpus.mkdir(exist_ok=True)
-        command = [str(PROGRAM), str(corpus), str(ROOT / "tests/scenarios"), "-timeout=120",
-                   f"-artifact_prefix={FOLDER}/{name}-", "-max_len=3000", *options]  # fmt: skip
+        command = [
+            str(PROGRAM),
+            str(corpus),
+            str(ROOT / "tests/scenarios"),
+            "-timeout=120",
+            f"-artifact_prefix={FOLDER}/{name}-",
+            "-max_len=3000",
+            *options,
+        ]
     else:
         script = ROOT / "tests" / "fuzz" / "run_reader.py"
         command = [sys.executable, str(script), name, str(FOLDER), *options]
@@ -69,20 +76,38 @@ def run(name: str, seconds: int) -> bool:
     found = re.search(r"Test unit written to (\S+)", said)
     result = "nothing" if code == 0 else found[1] if found else f"see {log}"
     count = int(tried[1]) if tried else 0
-    print(f"{name:<12}{time.monotonic() - began:6.0f} s  {count:>10,} inputs  found: {result}",
-          flush=True)  # fmt: skip
+    print(
+        f"{name:<12}{time.monotonic() - began:6.0f} s  {count:>10,} inputs  found: {result}",
+        flush=True,
+    )
     return code == 0
 
 
 def build() -> None:
     """Builds the fuzzer of scenario files."""
-    settings = ("-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_CXX_FLAGS_DEBUG=-O1 -g1",
-                "-DELECTIONLAB_FUZZ=ON", "-DELECTIONLAB_SANITIZE=address,undefined",
-                "-DELECTIONLAB_PRECOMPILE=ON")  # fmt: skip
+    settings = (
+        "-DCMAKE_BUILD_TYPE=Debug",
+        "-DCMAKE_CXX_FLAGS_DEBUG=-O1 -g1",
+        "-DELECTIONLAB_FUZZ=ON",
+        "-DELECTIONLAB_SANITIZE=address,undefined",
+        "-DELECTIONLAB_PRECOMPILE=ON",
+    )
     compiler = os.environ.get("CLANG", "clang++")
-    subprocess.run(["cmake", "-S", str(ROOT), "-B", str(PROGRAM.parent), "-G", "Ninja",
-                    "--log-level=WARNING", f"-DCMAKE_CXX_COMPILER={compiler}", *settings],
-                   check=True)  # fmt: skip
+    subprocess.run(
+        [
+            "cmake",
+            "-S",
+            str(ROOT),
+            "-B",
+            str(PROGRAM.parent),
+            "-G",
+            "Ninja",
+            "--log-level=WARNING",
+            f"-DCMAKE_CXX_COMPILER={compiler}",
+            *settings,
+        ],
+        check=True,
+    )
     subprocess.run(["cmake", "--build", str(PROGRAM.parent), "--target", PROGRAM.name], check=True)
 
 

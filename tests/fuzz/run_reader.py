@@ -40,10 +40,18 @@ def main() -> None:
     escaped = ("".join(c if c.isalnum() else f"\\x{ord(c):02x}" for c in w) for w in sorted(words))
     dictionary.write_text("".join(f'"{word}"\n' for word in escaped), encoding="ascii")
     atheris.Setup(
-        [sys.argv[0], str(corpus), f"-dict={dictionary}", f"-artifact_prefix={folder}/{name}-",
-         "-timeout=120", "-rss_limit_mb=2000", "-max_len=60000", *options],
+        [
+            sys.argv[0],
+            str(corpus),
+            f"-dict={dictionary}",
+            f"-artifact_prefix={folder}/{name}-",
+            "-timeout=120",
+            "-rss_limit_mb=2000",
+            "-max_len=60000",
+            *options,
+        ],
         lambda data: reader.read(data) and None,
-    )  # fmt: skip
+    )
     atheris.Fuzz()
 
 

@@ -56,11 +56,27 @@ EXPECTED = {path: set(exported(module)) for path, module in MODULES.items()} | {
 def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
     protocols = {cls.__name__ for cls in el.protocols.PROTOCOLS.values() if not cls.library}
     assert set(el.__all__) == protocols | {
-        "Cluster", "Link", "Machine", "Network", "Quorum", "Resource", "TimeoutPolicy", "Trace",
-        "Program", "UserProtocol", "__version__",
-        "advise", "audit", "check", "compare", "conform", "playground", "presets", "sweep",
+        "Cluster",
+        "Link",
+        "Machine",
+        "Network",
+        "Quorum",
+        "Resource",
+        "TimeoutPolicy",
+        "Trace",
+        "Program",
+        "UserProtocol",
+        "__version__",
+        "advise",
+        "audit",
+        "check",
+        "compare",
+        "conform",
+        "playground",
+        "presets",
+        "sweep",
         "test_raft",
-    }  # fmt: skip
+    }
 
 
 @pytest.mark.parametrize("path", MODULES)

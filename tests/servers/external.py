@@ -26,12 +26,31 @@ def make_certificate(folder: Path, name: str = "own") -> Certificate:
     """
     certificate = Certificate(str(folder / f"{name}.pem"), str(folder / f"{name}.key"))
     subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-         "-nodes", "-days", "2", "-subj", f"/O=electionlab {name}", "-keyout", certificate.key,
-         "-out", certificate.file, "-addext", "subjectAltName=IP:127.0.0.1",
-         "-addext", "extendedKeyUsage=serverAuth,clientAuth"],
-        check=True, capture_output=True,
-    )  # fmt: skip
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "2",
+            "-subj",
+            f"/O=electionlab {name}",
+            "-keyout",
+            certificate.key,
+            "-out",
+            certificate.file,
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+            "-addext",
+            "extendedKeyUsage=serverAuth,clientAuth",
+        ],
+        check=True,
+        capture_output=True,
+    )
     return certificate
 
 
@@ -44,16 +63,42 @@ def start_etcd(processes: Processes, certificate: Certificate | None = None, *op
     name, peer_url = f"etcd-{client}", f"http://127.0.0.1:{peer}"
     url = f"{'https' if certificate else 'http'}://127.0.0.1:{client}"
     if certificate:
-        options += ("--cert-file", certificate.file, "--key-file", certificate.key,
-                    "--client-cert-auth", "--trusted-ca-file", certificate.file)  # fmt: skip
+        options += (
+            "--cert-file",
+            certificate.file,
+            "--key-file",
+            certificate.key,
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            certificate.file,
+        )
     processes.start(
         name,
-        [discovery.etcd().program, "--name", name, "--data-dir", str(processes.folder / name),
-         "--listen-client-urls", url, "--advertise-client-urls", url,
-         "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url,
-         "--initial-cluster", f"{name}={peer_url}", "--heartbeat-interval", "20",
-         "--election-timeout", "200", "--bcrypt-cost", "4", *options],
-    )  # fmt: skip
+        [
+            discovery.etcd().program,
+            "--name",
+            name,
+            "--data-dir",
+            str(processes.folder / name),
+            "--listen-client-urls",
+            url,
+            "--advertise-client-urls",
+            url,
+            "--listen-peer-urls",
+            peer_url,
+            "--initial-advertise-peer-urls",
+            peer_url,
+            "--initial-cluster",
+            f"{name}={peer_url}",
+            "--heartbeat-interval",
+            "20",
+            "--election-timeout",
+            "200",
+            "--bcrypt-cost",
+            "4",
+            *options,
+        ],
+    )
     return url
 
 
@@ -99,10 +144,17 @@ def start_zookeeper(processes: Processes, certificate: Certificate) -> tuple[str
     )
     processes.start(
         folder.name,
-        [server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-         f"-Djava.security.auth.login.config={folder}/jaas.conf",
-         "-Dzookeeper.fips-mode=false",  # which would forbid SASL's DIGEST-MD5
-         "-cp", server.classpath, "org.apache.zookeeper.server.ZooKeeperServerMain",
-         str(folder / "zoo.cfg")],
-    )  # fmt: skip
+        [
+            server.java,
+            "-Xmx128m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            f"-Djava.security.auth.login.config={folder}/jaas.conf",
+            "-Dzookeeper.fips-mode=false",  # which would forbid SASL's DIGEST-MD5
+            "-cp",
+            server.classpath,
+            "org.apache.zookeeper.server.ZooKeeperServerMain",
+            str(folder / "zoo.cfg"),
+        ],
+    )
     return f"127.0.0.1:{plain}", f"tls://127.0.0.1:{secure}"

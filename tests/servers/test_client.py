@@ -81,8 +81,15 @@ class Server:
         return self.endpoint.rpartition("/")[2]
 
     def etcdctl(self, *arguments: str) -> list[str]:
-        return ["etcdctl", "--endpoints", self.endpoint, f"--command-timeout={DEADLINE_S}s",
-                f"--dial-timeout={DEADLINE_S}s", *self.etcdctl_options, *arguments]  # fmt: skip
+        return [
+            "etcdctl",
+            "--endpoints",
+            self.endpoint,
+            f"--command-timeout={DEADLINE_S}s",
+            f"--dial-timeout={DEADLINE_S}s",
+            *self.etcdctl_options,
+            *arguments,
+        ]
 
     def run(self, *arguments: str) -> str:
         return subprocess.check_output(self.etcdctl(*arguments), text=True)
@@ -116,8 +123,9 @@ class Server:
                 zk.delete(key)
 
     def ready(self) -> Server:
-        self.kind(self.endpoint, "/tests/ready", connect_timeout_s=DEADLINE_S, **self.options
-                  ).connect().close()  # fmt: skip
+        self.kind(
+            self.endpoint, "/tests/ready", connect_timeout_s=DEADLINE_S, **self.options
+        ).connect().close()
         return self
 
 
@@ -202,8 +210,11 @@ def secure(request: pytest.FixtureRequest, system: str) -> Any:
 
 
 def open_sockets() -> set[tuple[int, object]]:
-    return {(link.fd, link.laddr) for link in psutil.Process().net_connections("all")
-            if link.type == socket.SOCK_STREAM}  # fmt: skip
+    return {
+        (link.fd, link.laddr)
+        for link in psutil.Process().net_connections("all")
+        if link.type == socket.SOCK_STREAM
+    }
 
 
 @pytest.fixture
@@ -891,8 +902,13 @@ def test_a_handover_with_tls_and_a_password(
     context = ssl.create_default_context(cafile=certificate.file)
     context.load_cert_chain(*certificate)
     a = new(secure)
-    b = new(secure, "b", endpoints=secure.address, ssl_context=context,
-            **dict.fromkeys(tls(certificate)))  # fmt: skip
+    b = new(
+        secure,
+        "b",
+        endpoints=secure.address,
+        ssl_context=context,
+        **dict.fromkeys(tls(certificate)),
+    )
     first = a.campaign()
     changes = b.observe(DEADLINE_S)
     assert next(changes) == ("a", first.token)

@@ -86,10 +86,11 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
         # unless another entry already tells of that. The loss of an unnamed leader fits any change.
         leader = names.get(loss.from_ or "")
         free = [
-            change for change in whole.changes
+            change
+            for change in whole.changes
             if leader in (None, change.from_)
             and not (change.term in found and found[change.term]["from"])
-        ]  # fmt: skip
+        ]
         if not free:
             yield "none", "wrong leader", describe([loss.summary()])
         elif term := min(free, key=lambda change: abs(change.at - loss.at)).term:

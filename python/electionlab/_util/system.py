@@ -167,18 +167,27 @@ class ProcessFamily:
         self.is_closed = False
         pipe, null = subprocess.PIPE, subprocess.DEVNULL
         self.first = first = subprocess.Popen(
-            command, 0, env={**env, _MARK: self._mark}, start_new_session=True,
-            stdin=pipe, stdout=pipe, stderr=pipe,
-        )  # fmt: skip
+            command,
+            0,
+            env={**env, _MARK: self._mark},
+            start_new_session=True,
+            stdin=pipe,
+            stdout=pipe,
+            stderr=pipe,
+        )
         _census.families[self._mark] = _census.families[first.pid] = self._members
         _census.seen.discard(first.pid)
         self._files = [file for file in (first.stdin, first.stdout, first.stderr) if file]
         try:
             self._guard = subprocess.Popen(
-                ["/bin/sh", "-c", _GUARD, "guard", str(first.pid), self._mark], 0,
-                env={"PATH": os.defpath}, start_new_session=True,
-                stdin=pipe, stdout=null, stderr=null,
-            )  # fmt: skip
+                ["/bin/sh", "-c", _GUARD, "guard", str(first.pid), self._mark],
+                0,
+                env={"PATH": os.defpath},
+                start_new_session=True,
+                stdin=pipe,
+                stdout=null,
+                stderr=null,
+            )
             _census.seen.add(self._guard.pid)
             self.pipes = [file.fileno() for file in self._files]
             for descriptor in self.pipes:

@@ -50,31 +50,43 @@ CONDITIONS: dict[str, Condition] = {
     condition.name: condition
     for condition in (
         Condition(
-            name="crashes", title="crashes", faults=Budget(crashes=2, restarts=0),
+            name="crashes",
+            title="crashes",
+            faults=Budget(crashes=2, restarts=0),
             doc="two nodes crash permanently; messages arrive on time",
         ),
         Condition(
-            name="restart", title="restart", faults=Budget(crashes=1, restarts=1),
+            name="restart",
+            title="restart",
+            faults=Budget(crashes=1, restarts=1),
             doc="a node crashes and restarts; messages arrive on time",
         ),
         Condition(
-            name="delay", title="delay beyond T", late=True,
+            name="delay",
+            title="delay beyond T",
+            late=True,
             doc="messages may take longer than the timeouts allow for",
         ),
         Condition(
-            name="partition", title="partition", faults=Budget(partitions=1),
+            name="partition",
+            title="partition",
+            faults=Budget(partitions=1),
             doc="the network is cut in two once, and may heal",
         ),
         Condition(
-            name="pause", title="pause", faults=Budget(pauses=1),
+            name="pause",
+            title="pause",
+            faults=Budget(pauses=1),
             doc="a node pauses once, for any length of time",
         ),
         Condition(
-            name="clock", title="clock rate", drift=0.5,
+            name="clock",
+            title="clock rate",
+            drift=0.5,
             doc="clocks run at 0.5 to 1.5 times the correct speed",
         ),
     )
-}  # fmt: skip
+}
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -102,53 +114,84 @@ MAX_STATES = 600_000
 ROWS: dict[str, _Row] = {
     "bully": _Row(
         protocol=lambda: catalog.Bully(
-            3, answer_timeout_ms=30, coordinator_timeout_ms=60, heartbeat_interval_ms=30,
+            3,
+            answer_timeout_ms=30,
+            coordinator_timeout_ms=60,
+            heartbeat_interval_ms=30,
             leader_timeout_ms=50,
         ),
-        invariant=AT_A_TIME, tick_ms=5, in_time_ms=(5, 10), late_ms=(5, 40),
+        invariant=AT_A_TIME,
+        tick_ms=5,
+        in_time_ms=(5, 10),
+        late_ms=(5, 40),
     ),
     "ring": _Row(
         protocol=lambda: catalog.Ring(
-            3, ack_timeout_ms=30, round_timeout_ms=60, heartbeat_interval_ms=60,
+            3,
+            ack_timeout_ms=30,
+            round_timeout_ms=60,
+            heartbeat_interval_ms=60,
             leader_timeout_ms=90,
         ),
-        invariant=AT_A_TIME, tick_ms=10, copies=1,
+        invariant=AT_A_TIME,
+        tick_ms=10,
+        copies=1,
     ),
     "garcia_molina": _Row(
         protocol=lambda: catalog.GarciaMolina(
             3, answer_timeout_ms=30, check_interval_ms=30, coordinator_timeout_ms=60
         ),
-        invariant=AT_A_TIME, tick_ms=10, depth=120,
+        invariant=AT_A_TIME,
+        tick_ms=10,
+        depth=120,
     ),
     "lease": _Row(
         protocol=lambda: catalog.Lease(
             2, lease_ttl_ms=80, renew_interval_ms=40, retry_interval_ms=40, drift_bound_ppm=0
         ),
-        invariant=AT_A_TIME, tick_ms=20, in_time_ms=(0, 20), late_ms=(0, 80), copies=1, epoch=2,
+        invariant=AT_A_TIME,
+        tick_ms=20,
+        in_time_ms=(0, 20),
+        late_ms=(0, 80),
+        copies=1,
+        epoch=2,
     ),
     "raft_at_a_time": _Row(
         protocol=lambda: catalog.Raft(
             3, election_timeout_ms=(60, 80), heartbeat_interval_ms=40, tick_ms=20
         ),
-        invariant=AT_A_TIME, tick_ms=20, in_time_ms=(20, 20), late_ms=(0, 80), copies=1, epoch=2,
+        invariant=AT_A_TIME,
+        tick_ms=20,
+        in_time_ms=(20, 20),
+        late_ms=(0, 80),
+        copies=1,
+        epoch=2,
     ),
     "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
         # The model checker explores ballots up to `epoch`. Node 3's first ballot is 1003, so this
         # bound lets each of the three nodes run for election once.
-        protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
+        protocol=lambda: catalog.MultiPaxos(3),
+        invariant=PER_EPOCH,
+        copies=1,
+        epoch=1003,
     ),
     "viewstamped": _Row(
         protocol=lambda: catalog.Viewstamped(3), invariant=PER_EPOCH, copies=1, epoch=2
     ),
     "raft_log": _Row(
-        protocol=lambda: catalog.RaftLog(3), invariant="leader_completeness", epoch=2,
+        protocol=lambda: catalog.RaftLog(3),
+        invariant="leader_completeness",
+        epoch=2,
         search={
-            "initial_leader": 1, "commands": [command(1, "Propose", value=7)],
-            "network": "duplicating", "drop_stale": True, "reduction": "full",
+            "initial_leader": 1,
+            "commands": [command(1, "Propose", value=7)],
+            "network": "duplicating",
+            "drop_stale": True,
+            "reduction": "full",
         },
     ),
-}  # fmt: skip
+}
 
 
 class Cell(NamedTuple):
@@ -257,25 +300,27 @@ class Matrix:
         require("pandas")
         import pandas as pd
 
-        return pd.DataFrame([
-            {
-                "row": c.row,
-                "protocol": repr(c.protocol),
-                "invariant": c.invariant,
-                "condition": c.condition,
-                "verdict": c.verdict,
-                "note": c.note,
-                "steps": len(c.run) if c.run is not None else 0,
-                "states": c.result.states,
-                "depth": c.result.depth,
-                "exhausted": c.result.exhausted,
-                "proved": c.result.proved,
-                "delay_ms": "any" if c.timing is None else _span(c.timing.one_way_delay_ms),
-                "tick_ms": float("nan") if c.timing is None else c.timing.tick_ms,
-                "seconds": c.result.seconds,
-            }
-            for c in self.cells
-        ])  # fmt: skip
+        return pd.DataFrame(
+            [
+                {
+                    "row": c.row,
+                    "protocol": repr(c.protocol),
+                    "invariant": c.invariant,
+                    "condition": c.condition,
+                    "verdict": c.verdict,
+                    "note": c.note,
+                    "steps": len(c.run) if c.run is not None else 0,
+                    "states": c.result.states,
+                    "depth": c.result.depth,
+                    "exhausted": c.result.exhausted,
+                    "proved": c.result.proved,
+                    "delay_ms": "any" if c.timing is None else _span(c.timing.one_way_delay_ms),
+                    "tick_ms": float("nan") if c.timing is None else c.timing.tick_ms,
+                    "seconds": c.result.seconds,
+                }
+                for c in self.cells
+            ]
+        )
 
     def table(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per protocol and one column per kind of fault."""
@@ -404,9 +449,15 @@ def _cell(
     bounds = Bounds(epoch=row.epoch, depth=row.depth, copies=row.copies, states=states)
     protocol = row.protocol()
     result = check(
-        protocol, row.invariant, faults=condition.faults, bounds=bounds, timing=timing,
-        threads=threads, progress=on_progress, **row.search,
-    )  # fmt: skip
+        protocol,
+        row.invariant,
+        faults=condition.faults,
+        bounds=bounds,
+        timing=timing,
+        threads=threads,
+        progress=on_progress,
+        **row.search,
+    )
     verdict, note = _verdict_of(result)
     return Cell(name, condition.name, protocol, row.invariant, verdict, note, timing, result)
 

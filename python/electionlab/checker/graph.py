@@ -118,11 +118,13 @@ class StateGraph:
         order = invariants
         self.states = [
             GraphState(
-                CheckedState(*state), node["depth"], tuple(n for n in order if n in bad),
+                CheckedState(*state),
+                node["depth"],
+                tuple(n for n in order if n in bad),
                 node["open"],
             )
             for node, state, bad in zip(found["nodes"], found["states"], broken, strict=True)
-        ]  # fmt: skip
+        ]
         self.complete = not any(state.open for state in self.states)
         self.broken = [name for name in order if any(name in bad for bad in broken)]
         self.title = repr(protocol)

@@ -77,9 +77,15 @@ def plot_state_graph(
         colour, shape, _, text = STATE_STYLES[min(len(state.leaders), 2)]
         rim = (style.VERMILLION, 2.6) if state.broken else (style.BLACK, 0.8)
         ax.scatter(
-            *places[number], s=area, marker=shape, color=colour, edgecolors=rim[0],
-            linewidths=rim[1], zorder=3, gid=f"state-{number}",
-        )  # fmt: skip
+            *places[number],
+            s=area,
+            marker=shape,
+            color=colour,
+            edgecolors=rim[0],
+            linewidths=rim[1],
+            zorder=3,
+            gid=f"state-{number}",
+        )
         if len(graph.states) <= _NUMBERED:
             style.write(
                 ax, *places[number], str(number), ha="center", va="center", color=text, zorder=4
@@ -174,12 +180,19 @@ def _draw_steps(
         bend = 0.0 if x1 > x0 else 0.35
         ax.add_patch(
             FancyArrowPatch(
-                (x0, y0), (x1, y1), arrowstyle="-|>", mutation_scale=11, shrinkA=9, shrinkB=10,
-                color=colour, linewidth=2.6 if bold else 0.9,
-                connectionstyle=f"arc3,rad={bend}", zorder=2 if broken else 1,
+                (x0, y0),
+                (x1, y1),
+                arrowstyle="-|>",
+                mutation_scale=11,
+                shrinkA=9,
+                shrinkB=10,
+                color=colour,
+                linewidth=2.6 if bold else 0.9,
+                connectionstyle=f"arc3,rad={bend}",
+                zorder=2 if broken else 1,
                 gid=f"step-{source}-{target}",
             )
-        )  # fmt: skip
+        )
         if not labels:
             continue
         text = steps[0].label + (f" (+{len(steps) - 1})" if len(steps) > 1 else "")
@@ -187,10 +200,17 @@ def _draw_steps(
         if bend:
             x, y = x + 0.18 * (y1 - y0), y - 0.18 * (x1 - x0)
         style.write(
-            ax, x, y, textwrap.fill(text, 11, break_long_words=False), ha="center", va="center",
-            color=colour if bold else "#555555", weight="bold" if bold else "normal", zorder=2.5,
+            ax,
+            x,
+            y,
+            textwrap.fill(text, 11, break_long_words=False),
+            ha="center",
+            va="center",
+            color=colour if bold else "#555555",
+            weight="bold" if bold else "normal",
+            zorder=2.5,
             bbox={"facecolor": "white", "edgecolor": "none", "pad": 0.4, "alpha": 0.9},
-        )  # fmt: skip
+        )
 
 
 def _entries(graph: StateGraph) -> list[tuple[Artist, str]]:

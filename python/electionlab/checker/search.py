@@ -1001,8 +1001,17 @@ def state_graph(
         CheckError: A handler or a predicate raised an exception.
     """
     max_states = whole_number("limit", limit, 1, 100_000)
-    allowed = ("faults", "bounds", "timing", "network", "between", "commands", "initial_leader",
-               "options", "symmetry")  # fmt: skip
+    allowed = (
+        "faults",
+        "bounds",
+        "timing",
+        "network",
+        "between",
+        "commands",
+        "initial_leader",
+        "options",
+        "symmetry",
+    )
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")

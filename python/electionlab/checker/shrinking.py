@@ -83,8 +83,11 @@ def by_hand(original: Cluster, *, record: bool) -> Cluster:
     config = dict(original.config)
     never = network.Network(one_way_delay_ms=NEVER_MS)
     still = {
-        "processing_ms": 0.0, "write_delay_ms": 0.0, "start_ms": 0.0, "timer_lateness_ms": NEVER_MS,
-    }  # fmt: skip
+        "processing_ms": 0.0,
+        "write_delay_ms": 0.0,
+        "start_ms": 0.0,
+        "timer_lateness_ms": NEVER_MS,
+    }
     config["network"] = never.to_config()
     config["every_node"] = config["every_node"] | still
     config["nodes"] = [
@@ -117,9 +120,11 @@ def steps_of(cluster: Cluster) -> list[Step]:
         step: Step | None = None
         if kind == "deliver":
             message = {
-                "from": row["peer"], "to": node, "kind": row["message_kind"],
+                "from": row["peer"],
+                "to": node,
+                "kind": row["message_kind"],
                 "fields": trace.message(number) or {},
-            }  # fmt: skip
+            }
             step = {"step": "deliver", "node": node, "message": message}
             # All copies of a message have the same number. If another one arrives later, the replay
             # must make it before this one is used up.

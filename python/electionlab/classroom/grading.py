@@ -171,8 +171,9 @@ class Task:
         if not isinstance(self.options, Mapping):
             raise ValueError(f"options={self.options!r}: must be a mapping of names to values")
         for field, given in (
-            ("options", self.options), ("free_options", _names("free_options", self.free_options))
-        ):  # fmt: skip
+            ("options", self.options),
+            ("free_options", _names("free_options", self.free_options)),
+        ):
             for option in given:
                 if option not in self._defaults():
                     raise ValueError(

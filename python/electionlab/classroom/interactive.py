@@ -59,10 +59,12 @@ def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
         if start not in options:
             raise ValueError(f"{name}={offered!r}: must contain the argument's default, {start!r}")
         controls[name] = ipywidgets.SelectionSlider(
-            options=options, value=start, description=name,
+            options=options,
+            value=start,
+            description=name,
             style={"description_width": "9em", "handle_color": ROLES["leader"].colour},
             layout={"width": "34em", "max_width": "98%"},
-        )  # fmt: skip
+        )
     sentence, picture = ipywidgets.HTML(), ipywidgets.HTML()
 
     def run() -> None:

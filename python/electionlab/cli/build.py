@@ -76,13 +76,25 @@ def build(
     temporary = target.with_name(f".{target.name}.{os.getpid()}")
     result = subprocess.run(
         [
-            *compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-fPIC", "-fvisibility=hidden",
-            "-ffp-contract=off", "-isystem", str(_FOLDER / "include"), str(source),
-            str(_FOLDER / "lib/libelectionlab_protocol.a"), "-shared",
-            *system.linker_flags(_FOLDER / "lib/protocol.map"), "-o", str(temporary),
+            *compiler,
+            "-std=c++20",
+            "-O2",
+            "-Wall",
+            "-Wextra",
+            "-fPIC",
+            "-fvisibility=hidden",
+            "-ffp-contract=off",
+            "-isystem",
+            str(_FOLDER / "include"),
+            str(source),
+            str(_FOLDER / "lib/libelectionlab_protocol.a"),
+            "-shared",
+            *system.linker_flags(_FOLDER / "lib/protocol.map"),
+            "-o",
+            str(temporary),
         ],
         check=False,
-    )  # fmt: skip
+    )
     if result.returncode != 0:
         raise typer.Exit(1)
     temporary.replace(target)

@@ -133,13 +133,19 @@ def check(
         return any(source is not None and source.name != "DEFAULT" for source in sources)
 
     result = explore(
-        chosen, invariant or None, options=options, faults=faults if is_given(_FAULTS) else None,
+        chosen,
+        invariant or None,
+        options=options,
+        faults=faults if is_given(_FAULTS) else None,
         initial_leader=None if initial_leader is None else node_of(initial_leader),
         commands=[command_of(text, timed=False)[1] for text in command or ()],
         bounds=bounds if is_given(f"{_BOUNDS} memory") else None,
-        timing=_timing(**time), stop_at_first=not check_all,
-        threads=threads or None, progress=False if quiet else None, **settings,
-    )  # fmt: skip
+        timing=_timing(**time),
+        stop_at_first=not check_all,
+        threads=threads or None,
+        progress=False if quiet else None,
+        **settings,
+    )
     run = result.counterexample
     if run is None and (plot is not None or save is not None):
         echo("no run to draw or save, because no violation was found", err=True)
@@ -168,10 +174,26 @@ def _document(result: CheckResult) -> dict[str, Any]:
         }
 
     fields = (
-        "invariants", "violated", "proved", "exhausted", "bounds_hit", "interrupted", "states",
-        "transitions", "terminal", "with_leader", "depth", "levels", "seconds", "peak_bytes",
-        "omission_probability", "shortest", "widened", "not_tried", "suggestions",
-    )  # fmt: skip
+        "invariants",
+        "violated",
+        "proved",
+        "exhausted",
+        "bounds_hit",
+        "interrupted",
+        "states",
+        "transitions",
+        "terminal",
+        "with_leader",
+        "depth",
+        "levels",
+        "seconds",
+        "peak_bytes",
+        "omission_probability",
+        "shortest",
+        "widened",
+        "not_tried",
+        "suggestions",
+    )
     return {
         "protocol": result.protocol.name,
         "nodes": result.protocol.nodes,

@@ -103,10 +103,14 @@ def compare(
     if late:
         raise ValueError(f"--seconds {duration['seconds']:g}: must not end before {late[0]!r}")
     report = requirements(
-        protocol_of(protocols[0], nodes, option or []), [*(fault or (() if actions else FAULTS))],
+        protocol_of(protocols[0], nodes, option or []),
+        [*(fault or (() if actions else FAULTS))],
         plan={"actions": [action for _, _, action in actions]} if actions else None,
-        network=with_links(network, link), machine=machine, **settings, **duration,
-    )  # fmt: skip
+        network=with_links(network, link),
+        machine=machine,
+        **settings,
+        **duration,
+    )
     write_table(csv, report.to_frame)
     if as_json:
         figures = report.to_frame().to_dict("records")

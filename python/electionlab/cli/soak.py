@@ -59,9 +59,14 @@ def soak(
                 echo(failure.scenario)
 
     soak_configurations(
-        protocols or (), each=report, seed=seed, threads=threads, save=save,
-        progress=False if quiet else None, **settings,
-    )  # fmt: skip
+        protocols or (),
+        each=report,
+        seed=seed,
+        threads=threads,
+        save=save,
+        progress=False if quiet else None,
+        **settings,
+    )
     if as_json:
         lines = [{"protocol": line, **result.figures} for line, result in found.items()]
         print_json({"seed": seed, "protocols": lines})

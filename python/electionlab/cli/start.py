@@ -55,10 +55,12 @@ NetworkOptions = Annotated[
     Network,
     options_from(
         Network,
-        delay="one_way_delay_ms", loss="loss_probability", duplicate="duplicate_probability",
+        delay="one_way_delay_ms",
+        loss="loss_probability",
+        duplicate="duplicate_probability",
         retransmit="retransmission_timeout_ms",
     ),
-]  # fmt: skip
+]
 Links = Annotated[
     list[str] | None,
     typer.Option(
@@ -216,10 +218,15 @@ def run(
     network = with_links(network, link)
     chosen, options = with_node_options(target, nodes, option)
     cluster = Cluster(
-        chosen, options=options, network=network, machine=machine,
-        initial_leader=initial_leader, actions=[action for _, _, action in actions],
-        one_leader_at_a_time=one_leader, seed=seed,
-    )  # fmt: skip
+        chosen,
+        options=options,
+        network=network,
+        machine=machine,
+        initial_leader=initial_leader,
+        actions=[action for _, _, action in actions],
+        one_leader_at_a_time=one_leader,
+        seed=seed,
+    )
     if end_ms is not None:
         cluster.run(until=end_ms)
     else:

@@ -66,9 +66,13 @@ def fig16(
         raise no_such("--model", model, figure16.MODELS)
     check_output_files(plot=plot, csv=csv)
     result = figure16.run(
-        seed=seed, threads=threads, progress=False if quiet else None, model=figure16.MODELS[model],
-        curves=[curve.strip() for curve in curves.split(",")] if curves else None, **settings,
-    )  # fmt: skip
+        seed=seed,
+        threads=threads,
+        progress=False if quiet else None,
+        model=figure16.MODELS[model],
+        curves=[curve.strip() for curve in curves.split(",")] if curves else None,
+        **settings,
+    )
     if result.interrupted:
         typer.echo("interrupted: showing only the finished trials", err=True)
     if result.curves:
@@ -133,9 +137,13 @@ def detectors(
     check_output_files(plot=plot, csv=csv)
     link = delay_like("--delay", delay) if delay else detection.JITTERY.one_way_delay_ms
     curve = detection.detector_curve(
-        detectors_of(detector), network=Network(one_way_delay_ms=link, loss_probability=loss),
-        seed=seed, threads=threads, progress=False if quiet else None, **settings,
-    )  # fmt: skip
+        detectors_of(detector),
+        network=Network(one_way_delay_ms=link, loss_probability=loss),
+        seed=seed,
+        threads=threads,
+        progress=False if quiet else None,
+        **settings,
+    )
     write_table(csv, curve.to_frame)
     if plot is not None:
         save_plot(curve.plot, plot)
@@ -264,11 +272,17 @@ def calibrate(
     check_output_files(plot=plot)
     os.environ.setdefault("MPLBACKEND", "Agg")
     values: dict[str, Any] = {
-        "kills": kills, "nodes": nodes, "contenders": nodes, "pre_vote": pre_vote, "fault": fault,
-        "heartbeat_ms": _whole_ms("--heartbeat", heartbeat), "tick_ms": _whole_ms("--tick", tick),
-        "election_ms": _whole_ms("--election", election), "session_ms": _whole_ms("--ttl", ttl),
+        "kills": kills,
+        "nodes": nodes,
+        "contenders": nodes,
+        "pre_vote": pre_vote,
+        "fault": fault,
+        "heartbeat_ms": _whole_ms("--heartbeat", heartbeat),
+        "tick_ms": _whole_ms("--tick", tick),
+        "election_ms": _whole_ms("--election", election),
+        "session_ms": _whole_ms("--ttl", ttl),
         "progress": False if quiet else None,
-    }  # fmt: skip
+    }
     values["ttl_s"] = values["session_ms"] / 1000
     settings = {name: value for name, value in values.items() if name in accepted}
     try:

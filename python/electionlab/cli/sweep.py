@@ -290,9 +290,13 @@ class _Plot:
                 self.x, self.y, self.measure, self.statistic, colorscale=scale
             )
         return result.plot_lines(
-            self.x, self.measure, self.statistic, formula=self.formula or None,
-            pool=self.pool or (), yscale=scale,
-        )  # fmt: skip
+            self.x,
+            self.measure,
+            self.statistic,
+            formula=self.formula or None,
+            pool=self.pool or (),
+            yscale=scale,
+        )
 
 
 def sweep_command(
@@ -371,9 +375,14 @@ def sweep_command(
 
 
 def _run_sweep(
-    file: Path, out: Path | None, overrides: Mapping[str, int | None], *, resume: bool,
-    threads: int, quiet: bool,
-) -> Sweep:  # fmt: skip
+    file: Path,
+    out: Path | None,
+    overrides: Mapping[str, int | None],
+    *,
+    resume: bool,
+    threads: int,
+    quiet: bool,
+) -> Sweep:
     """Runs the sweep that a TOML file describes, and saves the results in `out`."""
     if out is None:
         raise ValueError("--out: must name the .parquet file for the results")
@@ -430,8 +439,9 @@ def table_of(result: Sweep) -> str:
             cells.append(f"{bound}{figure.value:.5g} [{figure.low:.5g}, {figure.high:.5g}]")
         share = result.estimate("censored", "share", point=k)
         censored = f"{share.value:.3g} [{share.low:.2g}, {share.high:.2g}]"
-        rows.append([*cells[: len(result.parameters)], count,
-                     *cells[len(result.parameters) :], censored])  # fmt: skip
+        rows.append(
+            [*cells[: len(result.parameters)], count, *cells[len(result.parameters) :], censored]
+        )
     width = [max(len(row[column]) for row in rows) for column in range(len(head))]
     lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, width, strict=True)) for row in rows]
     if wanted and (warning := result._warning(wanted[0], found)):

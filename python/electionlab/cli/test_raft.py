@@ -90,12 +90,17 @@ def test_raft(
             return
         program = program or [str(EXAMPLE)]
         result = run.test_raft(
-            program if len(program) > 1 else program[0], seed=seed, runs=runs, schedule=schedule,
-            election_only=election_only, restarts=not no_restarts,
+            program if len(program) > 1 else program[0],
+            seed=seed,
+            runs=runs,
+            schedule=schedule,
+            election_only=election_only,
+            restarts=not no_restarts,
             time_limit_s=duration_ms("--time-limit", time_limit) / 1000,
             timeout_s=duration_ms("--timeout", timeout) / 1000,
-            memory_mb=byte_count("--memory", memory) // 10**6, progress=False if quiet else None,
-        )  # fmt: skip
+            memory_mb=byte_count("--memory", memory) // 10**6,
+            progress=False if quiet else None,
+        )
     except (ValueError, OSError) as error:
         if as_json:
             print_json(RaftTest(verdict="unknown", sentence=str(error)).summary() | {"html": None})

@@ -886,9 +886,11 @@ class Cluster(Interventions, _core.Cluster):
         cluster = cls.__new__(cls)
         cluster._start(protocol, dict(recipe["config"]), True)
         cluster._replay(
-            list(recipe["journal"]), recipe["events"], recipe["end_ns"],
+            list(recipe["journal"]),
+            recipe["events"],
+            recipe["end_ns"],
             None if watch is None else lambda: watch(cluster),
-        )  # fmt: skip
+        )
         return cluster
 
     @classmethod
@@ -1037,8 +1039,17 @@ class Cluster(Interventions, _core.Cluster):
         node = self.node(self.labels[-1])
         if node.kind != "resource":
             return None
-        kept = ("accepted", "refused", "stale", "repeated", "lower_tokens", "next_job",
-                "takeovers", "owner", "highest_token")  # fmt: skip
+        kept = (
+            "accepted",
+            "refused",
+            "stale",
+            "repeated",
+            "lower_tokens",
+            "next_job",
+            "takeovers",
+            "owner",
+            "highest_token",
+        )
         state = node.disk["resource"] or dict.fromkeys(kept, 0)
         return Metrics({"fencing": self.options["fencing"], **{n: state[n] for n in kept}})
 

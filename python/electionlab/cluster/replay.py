@@ -130,9 +130,14 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
     if "observed" in header:
         raise TraceError(f"{name}: a trace of real servers cannot be replayed")
     shape: dict[str, type] = {
-        "protocol": dict, "config": dict, "journal": list, "events": int, "end_ns": int,
-        "hash": str, "rows": int,
-    }  # fmt: skip
+        "protocol": dict,
+        "config": dict,
+        "journal": list,
+        "events": int,
+        "end_ns": int,
+        "hash": str,
+        "rows": int,
+    }
     for entry, kind in shape.items():
         if not isinstance(header.get(entry), kind) or isinstance(header.get(entry), bool):
             raise TraceError(f"{name}: the header's {entry!r} is missing or not a {kind.__name__}")

@@ -52,14 +52,21 @@ def saved_run(
             row["step"] = step
     seed = None if isinstance(trace, ObservedTrace) else str(trace.seed)
     about = {
-        "protocol": trace.protocol, "epoch_word": trace.epoch_word, "members": trace.nodes,
-        "actors": trace.actors, "seed": seed, "quorum": trace.nodes // 2 + 1,
+        "protocol": trace.protocol,
+        "epoch_word": trace.epoch_word,
+        "members": trace.nodes,
+        "actors": trace.actors,
+        "seed": seed,
+        "quorum": trace.nodes // 2 + 1,
         "timers": trace.timers,
-        "kinds": ["member"] * trace.nodes + trace._about["services"], "commands": [],
-        "chunk": 256, "by_hand": False, "positions": places_of(trace, positions),
+        "kinds": ["member"] * trace.nodes + trace._about["services"],
+        "commands": [],
+        "chunk": 256,
+        "by_hand": False,
+        "positions": places_of(trace, positions),
         "labels": list(trace.labels),
         "topology": dataclasses.asdict(trace.topology.renamed(ids, ids.values())),
-    }  # fmt: skip
+    }
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
     head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}
     head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
@@ -133,11 +140,18 @@ def _states(events: Sequence[list[Row]], trace: ReadOnlyTrace) -> Iterator[Row]:
                 }
             elif row["kind"] == "send" and message in arrivals:
                 pending[f"m{message}"] = {
-                    "kind": "message", "node": row["peer"], "peer": row["node"], "timer": "",
-                    "message": message, "message_kind": row["message_kind"],
-                    "at": arrivals[message], "sent": state["now"], "fields": row["fields"],
-                    "label": row["label"], "sign": row["sign"],
-                }  # fmt: skip
+                    "kind": "message",
+                    "node": row["peer"],
+                    "peer": row["node"],
+                    "timer": "",
+                    "message": message,
+                    "message_kind": row["message_kind"],
+                    "at": arrivals[message],
+                    "sent": state["now"],
+                    "fields": row["fields"],
+                    "label": row["label"],
+                    "sign": row["sign"],
+                }
             else:
                 pending.pop(f"m{message}", None)
         # The last span may end with the trace, without having been healed.

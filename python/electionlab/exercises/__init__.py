@@ -85,9 +85,12 @@ def exercise(text: str) -> Callable[[Callable[[Any], Judgement]], Exercise]:
     name, answer = head.split(": ", 1)
     hints = (more or "").removeprefix("- ").split("\n- ")
     return lambda judge: Exercise(
-        name=name, question=" ".join(question.split()), answer=answer, judge=judge,
+        name=name,
+        question=" ".join(question.split()),
+        answer=answer,
+        judge=judge,
         hints=tuple(" ".join(hint.split()) for hint in hints),
-    )  # fmt: skip
+    )
 
 
 def takes(

@@ -47,9 +47,12 @@ def _failover(answer_timeout_ms: int) -> Cluster:
     )
     for detector in (3, 1, 2):
         cluster = Cluster(
-            bully, network=Network(one_way_delay_ms=_DELAY_MS), seed=1, initial_leader=4,
+            bully,
+            network=Network(one_way_delay_ms=_DELAY_MS),
+            seed=1,
+            initial_leader=4,
             one_leader_at_a_time=True,
-        )  # fmt: skip
+        )
         cluster.run(until=1)
         cluster.crash(4)
         cluster.fire(detector, "leader")

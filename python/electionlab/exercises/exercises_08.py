@@ -15,9 +15,13 @@ _MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
 
 def _duel(backoff_ms: int) -> Cluster:
     paxos = PROTOCOLS["paxos"](
-        nodes=3, proposers=[1, 2], propose_after_ms=0, stagger_ms=5, backoff_ms=backoff_ms,
+        nodes=3,
+        proposers=[1, 2],
+        propose_after_ms=0,
+        stagger_ms=5,
+        backoff_ms=backoff_ms,
         round_timeout_ms=1000,
-    )  # fmt: skip
+    )
     cluster = Cluster(paxos, network=Network(one_way_delay_ms=_DELAY_MS), seed=1)
     cluster.run_until_leader(60_000)
     return cluster

@@ -19,9 +19,12 @@ def _isolated_holder(believed_ms: float) -> Cluster:
     """Isolates a lease holder that trusts its lease for ``believed_ms`` on its own clock."""
     share = believed_ms / _TTL_MS
     lease = PROTOCOLS["lease"](
-        nodes=2, lease_ttl_ms=_TTL_MS, renew_interval_ms=3_000, retry_interval_ms=50,
+        nodes=2,
+        lease_ttl_ms=_TTL_MS,
+        renew_interval_ms=3_000,
+        retry_interval_ms=50,
         drift_bound_ppm=round((1 - share) / (1 + share) * 1e6),
-    )  # fmt: skip
+    )
     machines = {1: Machine(clock_drift_ppm=_SLOW_PPM), 3: Machine(clock_drift_ppm=_FAST_PPM)}
     network = Network(one_way_delay_ms=0.5)
     cluster = Cluster(lease, seed=1, initial_leader=1, network=network, machines=machines)

@@ -51,9 +51,12 @@ def _judge_backoff(answer: Protocol) -> Judgement:
         raise ValueError(f"apart from candidate_timeout_ms, the protocol must be {plain!r}")
     for name, (delay_ms, limit_ms) in _GOALS.items():
         trials = sweep(
-            answer, network=Network(one_way_delay_ms=delay_ms, loss_probability=0.01),
-            experiment=leader_crash(horizon_ms=limit_ms), trials=_TRIALS, progress=False,
-        )  # fmt: skip
+            answer,
+            network=Network(one_way_delay_ms=delay_ms, loss_probability=0.01),
+            experiment=leader_crash(horizon_ms=limit_ms),
+            trials=_TRIALS,
+            progress=False,
+        )
         late = trials.column("censored")
         if late.mean() > _MAX_LATE:
             trial = int(trials.column("trial")[late.argmax()])

@@ -124,8 +124,16 @@ def is_record(kind: type) -> bool:
 
     It is false for a class that has slots, or that customises how it is created, copied or pickled.
     """
-    special = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__",
-               "__deepcopy__", "__getnewargs__", "__getnewargs_ex__")  # fmt: skip
+    special = (
+        "__new__",
+        "__reduce__",
+        "__reduce_ex__",
+        "__getstate__",
+        "__setstate__",
+        "__deepcopy__",
+        "__getnewargs__",
+        "__getnewargs_ex__",
+    )
     return (
         dataclasses.is_dataclass(kind)
         and all(getattr(kind, name, None) is getattr(object, name, None) for name in special)

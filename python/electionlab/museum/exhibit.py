@@ -160,10 +160,18 @@ def exhibit(
         options = {**repaired.options, "mutations": [flag]}  # type: ignore[union-attr]
         broken = make_protocol(repaired.name, repaired.nodes, options)
     return Exhibit(
-        name=name, group=group, title=title, story=story, flag=flag, broken=broken,
-        repaired=repaired, sources=tuple(sources.removeprefix("Sources: ").split("; ")),
-        fix=extra.get("Fix", ""), hides=extra.get("Hides", ""), **asked,
-    )  # fmt: skip
+        name=name,
+        group=group,
+        title=title,
+        story=story,
+        flag=flag,
+        broken=broken,
+        repaired=repaired,
+        sources=tuple(sources.removeprefix("Sources: ").split("; ")),
+        fix=extra.get("Fix", ""),
+        hides=extra.get("Hides", ""),
+        **asked,
+    )
 
 
 @explained

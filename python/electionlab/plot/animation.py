@@ -174,9 +174,16 @@ def _number(value: float) -> str:
 
 
 def _text(
-    x: float, y: float, text: str, *, size: float, anchor: str = "start", weight: str = "normal",
-    colour: str = style.BLACK, more: str = "",
-) -> str:  # fmt: skip
+    x: float,
+    y: float,
+    text: str,
+    *,
+    size: float,
+    anchor: str = "start",
+    weight: str = "normal",
+    colour: str = style.BLACK,
+    more: str = "",
+) -> str:
     return (
         f'<text x="{_number(x)}" y="{_number(y)}" font-size="{_number(size)}" fill="{colour}" '
         f'text-anchor="{anchor}" font-weight="{weight}"{more}>{html.escape(text)}</text>'
@@ -192,20 +199,31 @@ def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
     if appearance.marker == "X":
         arm, half = radius * 1.05, radius * 0.38
         corners = [
-            (half, 0), (arm, arm - half), (arm - half, arm), (0, half), (half - arm, arm),
-            (-arm, arm - half), (-half, 0), (-arm, half - arm), (half - arm, -arm), (0, -half),
-            (arm - half, -arm), (arm, half - arm),
-        ]  # fmt: skip
+            (half, 0),
+            (arm, arm - half),
+            (arm - half, arm),
+            (0, half),
+            (half - arm, arm),
+            (-arm, arm - half),
+            (-half, 0),
+            (-arm, half - arm),
+            (half - arm, -arm),
+            (0, -half),
+            (arm - half, -arm),
+            (arm, half - arm),
+        ]
     else:
         count, turn = {"D": (4, 0.0), "h": (6, 0.5), "8": (8, 0.5), "s": (4, 0.5)}[
             appearance.marker
         ]
         reach = radius * {4: 1.25, 6: 1.12, 8: 1.06}[count]
         corners = [
-            (reach * math.cos(2 * math.pi * (k + turn) / count),
-             reach * math.sin(2 * math.pi * (k + turn) / count))
+            (
+                reach * math.cos(2 * math.pi * (k + turn) / count),
+                reach * math.sin(2 * math.pi * (k + turn) / count),
+            )
             for k in range(count)
-        ]  # fmt: skip
+        ]
     points = " ".join(f"{_number(x + dx)},{_number(y + dy)}" for dx, dy in corners)
     return f'<polygon points="{points}" {paint}/>'
 
@@ -237,10 +255,12 @@ def _dot(sign: str, more: str) -> str:
 
 def _star(x: float, y: float, radius: float) -> str:
     corners = [
-        (x + (radius if k % 2 == 0 else radius * 0.42) * math.sin(math.pi * k / 5),
-         y - (radius if k % 2 == 0 else radius * 0.42) * math.cos(math.pi * k / 5))
+        (
+            x + (radius if k % 2 == 0 else radius * 0.42) * math.sin(math.pi * k / 5),
+            y - (radius if k % 2 == 0 else radius * 0.42) * math.cos(math.pi * k / 5),
+        )
         for k in range(10)
-    ]  # fmt: skip
+    ]
     points = " ".join(f"{_number(px)},{_number(py)}" for px, py in corners)
     return f'<polygon points="{points}" fill="{style.YELLOW}" stroke="#000000" stroke-width="1"/>'
 
@@ -332,9 +352,15 @@ def _nodes(shown: lanes.Lanes, node_map: NodeMap, sheet: _Keyframes) -> list[str
         # An outline in the node's colour keeps a label readable where it is wider than the shape.
         outline = f' stroke="{style.ROLES[role].colour}" stroke-width="3" paint-order="stroke"'
         label = _text(
-            x, y + size * 0.36, names[node - 1] if inside and node <= members else "", size=size,
-            anchor="middle", weight="bold", colour=style.ROLES[role].text, more=outline,
-        )  # fmt: skip
+            x,
+            y + size * 0.36,
+            names[node - 1] if inside and node <= members else "",
+            size=size,
+            anchor="middle",
+            weight="bold",
+            colour=style.ROLES[role].text,
+            more=outline,
+        )
         found.append(f"<g{more}>{_shape(role, x, y, radius)}{label}</g>")
     services = timeline.actor_names(shown.trace)[members:]
     for (x, y), name in zip(places[members:], services, strict=True):

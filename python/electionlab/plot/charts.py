@@ -124,8 +124,13 @@ def arrow(direction: Literal["up", "down", "right"], *, centred: bool = False) -
     move, line = Path.MOVETO, Path.LINETO
     turned = {"up": ends, "down": -ends, "right": ends[:, ::-1]}[direction]
     shape = Path(turned, [move, line, move, line, move, line, line])
-    return {"marker": shape, "markersize": 11 if centred else 30, "markerfacecolor": "none",
-            "markeredgewidth": 1.3, "linestyle": ""}  # fmt: skip
+    return {
+        "marker": shape,
+        "markersize": 11 if centred else 30,
+        "markerfacecolor": "none",
+        "markeredgewidth": 1.3,
+        "linestyle": "",
+    }
 
 
 def wrapped(label: str, width: int = 32) -> str:

@@ -135,9 +135,15 @@ def _draw_links(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
     if node_map.topology.directed and links:
         tails, tips = zip(*(_shortened(start, end, gap) for start, end in links), strict=True)
         style.ArrowHeads(
-            ax, np.array(tails), np.array(tips), size=9.0 if len(links) <= 30 else 4.0,
-            facecolors=style.LINK, linewidths=0, zorder=0, gid="link-arrows",
-        )  # fmt: skip
+            ax,
+            np.array(tails),
+            np.array(tips),
+            size=9.0 if len(links) <= 30 else 4.0,
+            facecolors=style.LINK,
+            linewidths=0,
+            zorder=0,
+            gid="link-arrows",
+        )
     if not scene.cut:
         return []
     text = describe_cut(scene.cut, node_map.labels, node_map.members)
@@ -155,16 +161,27 @@ def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
         lines.append([start, end])
         crosses.append(start + (0.5 if both else 0.74) * (end - start))
     dashed = LineCollection(
-        lines, colors=style.VERMILLION, linestyles=[(0, (2, 3))], linewidths=1.0, zorder=1,
-        alpha=0.8 if len(lines) <= _MAX_CROSSED else 0.3, gid="cut-links",
-    )  # fmt: skip
+        lines,
+        colors=style.VERMILLION,
+        linestyles=[(0, (2, 3))],
+        linewidths=1.0,
+        zorder=1,
+        alpha=0.8 if len(lines) <= _MAX_CROSSED else 0.3,
+        gid="cut-links",
+    )
     ax.add_collection(dashed)
     if 0 < len(lines) <= _MAX_CROSSED:
         x, y = zip(*crosses, strict=True)
         ax.scatter(
-            x, y, s=30, marker="x", color=style.VERMILLION, linewidths=1.5, zorder=2,
+            x,
+            y,
+            s=30,
+            marker="x",
+            color=style.VERMILLION,
+            linewidths=1.5,
+            zorder=2,
             gid="cut-marks",
-        )  # fmt: skip
+        )
     sample = Line2D([], [], color=style.VERMILLION, linestyle=(0, (2, 3)), marker="x", markersize=5)
     return [(sample, "link cut")]
 
@@ -214,9 +231,14 @@ def _draw_nodes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
             gid=f"nodes-{role}",
         )
         sample = Line2D(
-            [], [], linestyle="", marker=appearance.marker, markersize=9, color=appearance.colour,
+            [],
+            [],
+            linestyle="",
+            marker=appearance.marker,
+            markersize=9,
+            color=appearance.colour,
             markeredgecolor=edge,
-        )  # fmt: skip
+        )
         entries.append((sample, role))
     if 9 < diameter <= 16 and any(node.epoch for node in scene.nodes):
         word = scene.epoch_word
@@ -249,19 +271,34 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
             shape = "circle" if len(names[at]) <= 2 else "round"
             box = {"boxstyle": f"{shape},pad=0.1", "facecolor": look.colour, "linewidth": 0}
             style.write(
-                ax, place[0], place[1], names[at], ha="center", va="center_baseline", zorder=6,
-                weight="bold", color=look.text, fontsize=font, gid=f"label-{label}",
+                ax,
+                place[0],
+                place[1],
+                names[at],
+                ha="center",
+                va="center_baseline",
+                zorder=6,
+                weight="bold",
+                color=look.text,
+                fontsize=font,
+                gid=f"label-{label}",
                 bbox=box if _is_hatched(node.role, diameter) or node.role == "down" else None,
-            )  # fmt: skip
+            )
         if at < members:
             words = _words(scene, node, names, diameter)
             # The label and the words are two texts with the same number of lines, so they line up.
             if not inside:
                 lines = [names[at], *[" "] * len(words)]
                 _write_beside(
-                    ax, place, directions[at], diameter, lines, fontsize=small, weight="bold",
+                    ax,
+                    place,
+                    directions[at],
+                    diameter,
+                    lines,
+                    fontsize=small,
+                    weight="bold",
                     gid=f"label-{label}",
-                )  # fmt: skip
+                )
             lines = words if inside or not words else [" ", *words]
             _write_beside(
                 ax, place, directions[at], diameter, lines, fontsize=small, gid=f"node-{label}"
@@ -273,24 +310,40 @@ def _write_in_corner(ax: Axes, corner: int, service: str, values: Sequence[str])
     x, y = _CORNERS[corner]
     lines = [f"{service}:", *(textwrap.fill(style.plain(v, longest=90), 24) for v in values)]
     style.write(
-        ax, x, y, "\n".join(lines), transform=ax.transAxes, ha="right" if x else "left",
-        va="top" if y else "bottom", linespacing=1.15, gid="value",
-    )  # fmt: skip
+        ax,
+        x,
+        y,
+        "\n".join(lines),
+        transform=ax.transAxes,
+        ha="right" if x else "left",
+        va="top" if y else "bottom",
+        linespacing=1.15,
+        gid="value",
+    )
 
 
 def _write_beside(
-    ax: Axes, place: Points, direction: Points, diameter: float, lines: Sequence[str],
+    ax: Axes,
+    place: Points,
+    direction: Points,
+    diameter: float,
+    lines: Sequence[str],
     **options: object,
-) -> None:  # fmt: skip
+) -> None:
     dx, dy = direction
     away = (0.62 * diameter + 3) / 72
     style.write(
-        ax, place[0], place[1], "\n".join(lines), linespacing=1.15, zorder=6,
+        ax,
+        place[0],
+        place[1],
+        "\n".join(lines),
+        linespacing=1.15,
+        zorder=6,
         ha="center" if abs(dx) < 0.2 else "left" if dx > 0 else "right",
         va="center" if abs(dy) < 0.5 else "bottom" if dy > 0 else "top",
         transform=ax.transData + ScaledTranslation(dx * away, dy * away, ax.figure.dpi_scale_trans),
         **options,
-    )  # fmt: skip
+    )
 
 
 def _draw_votes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
@@ -339,13 +392,26 @@ def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> list[
         )
         ax.add_collection(lines)
         style.ArrowHeads(
-            ax, tails, tips, size=7.0, facecolors=appearance.colour, linewidths=0, zorder=4,
+            ax,
+            tails,
+            tips,
+            size=7.0,
+            facecolors=appearance.colour,
+            linewidths=0,
+            zorder=4,
             gid=f"message-arrows-{sign}",
-        )  # fmt: skip
+        )
         ax.scatter(
-            now[:, 0], now[:, 1], s=30, marker=appearance.marker, color=appearance.colour,
-            edgecolors="#FFFFFF", linewidths=0.5, zorder=4, gid=f"message-places-{sign}",
-        )  # fmt: skip
+            now[:, 0],
+            now[:, 1],
+            s=30,
+            marker=appearance.marker,
+            color=appearance.colour,
+            edgecolors="#FFFFFF",
+            linewidths=0.5,
+            zorder=4,
+            gid=f"message-places-{sign}",
+        )
         if sign in ("yes", "no"):
             style.draw_answers(ax, now[:, 0], now[:, 1], granted=sign == "yes", zorder=4.5)
     named = _write_labels(ax, scene, gap, diameter) if 0 < len(flying) <= _MAX_LABELLED else set()

@@ -134,9 +134,14 @@ def plot_ecdf(
     Source: Massart, The Tight Constant in the Dvoretzky-Kiefer-Wolfowitz Inequality, 1990 (band).
     """
     return draw_samples(
-        _read(values, labels), ax, quantity=quantity, unit=unit, confidence=confidence,
-        xscale=xscale, legend=legend,
-    )  # fmt: skip
+        _read(values, labels),
+        ax,
+        quantity=quantity,
+        unit=unit,
+        confidence=confidence,
+        xscale=xscale,
+        legend=legend,
+    )
 
 
 def draw_samples(
@@ -303,19 +308,29 @@ def _draw_sample(
             half = math.sqrt(math.log(2 / (1 - confidence)) / (2 * sample.runs))
             low, high = np.clip(y - half, 0, 1), np.clip(y + half, 0, 1)
         ax.fill_between(
-            x, low, high, step="post", color=look["color"], alpha=0.15, linewidth=0,
+            x,
+            low,
+            high,
+            step="post",
+            color=look["color"],
+            alpha=0.15,
+            linewidth=0,
             gid=f"band-{number}",
-        )  # fmt: skip
+        )
         if stops:
             _, unseen = _clopper_pearson(np.zeros(2), sample.runs, confidence)
             ax.plot([x[-1], end], unseen, color=look["color"], gid=f"unseen-{number}", **_UNSEEN)
     ax.plot(x, y, drawstyle="steps-post", gid=gid, **look)
     if survival or sample.unfinished:
         ax.plot(
-            x[-1], y[-1], marker=">" if sample.unfinished else "o", color=look["color"],
-            markersize=6 if sample.unfinished else 3.5, clip_on=not sample.unfinished,
+            x[-1],
+            y[-1],
+            marker=">" if sample.unfinished else "o",
+            color=look["color"],
+            markersize=6 if sample.unfinished else 3.5,
+            clip_on=not sample.unfinished,
             gid=f"end-{number}",
-        )  # fmt: skip
+        )
 
 
 def _clopper_pearson(hits: Array, trials: int, confidence: float) -> tuple[Array, Array]:

@@ -196,10 +196,15 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
             ax.add_collection(lines, autolim=False)
             continue
         _add_boxes(
-            ax, corners, facecolors=appearance.colour, linewidths=0.5,
-            hatch=appearance.hatch or None, zorder=3,
-            edgecolors=appearance.edge, gid=f"role-{role}",
-        )  # fmt: skip
+            ax,
+            corners,
+            facecolors=appearance.colour,
+            linewidths=0.5,
+            hatch=appearance.hatch or None,
+            zorder=3,
+            edgecolors=appearance.edge,
+            gid=f"role-{role}",
+        )
     return [role_entry(role, height) for role in style.ROLES if role in boxes]
 
 
@@ -365,10 +370,15 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
         free_from = _label_cut(ax, lanes, span, seen, free_from)
     for shade, corners in boxes.items():
         _add_boxes(
-            ax, corners, facecolors=shade, linewidths=0, zorder=0, gid="cut-shade",
+            ax,
+            corners,
+            facecolors=shade,
+            linewidths=0,
+            zorder=0,
+            gid="cut-shade",
             edgecolors="#D8CDBB" if shade == _CUT_SHADE else "none",
             hatch=_CUT_HATCH if shade == _CUT_SHADE else None,
-        )  # fmt: skip
+        )
     if edges:
         ax.vlines(sorted(edges), top, bottom, colors=style.GREY, linewidths=0.7, zorder=1)
     entries: list[Entry] = []
@@ -399,9 +409,15 @@ def _label_cut(
         fits = left + width <= (end if choice == text else right)
         if fits and left >= free_from:
             style.write(
-                ax, seen[0], -0.6, choice, fontsize=style.FONT_SIZE - 0.5, ha="left", va="bottom",
+                ax,
+                seen[0],
+                -0.6,
+                choice,
+                fontsize=style.FONT_SIZE - 0.5,
+                ha="left",
+                va="bottom",
                 gid="cut-label",
-            )  # fmt: skip
+            )
             return left + width
     return free_from
 
@@ -431,9 +447,14 @@ def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
     corners = [_box(start, end, bottom - 0.12, bottom) for start, end in seen]
     _add_boxes(ax, corners, gid="split-brain", facecolor="#FFFFFF", zorder=5, **appearance)
     ax.vlines(
-        sorted({x for span in seen for x in span}), -0.6, bottom, colors=appearance["edgecolor"],
-        linestyles=(0, (4, 2)), linewidths=0.8, zorder=1,
-    )  # fmt: skip
+        sorted({x for span in seen for x in span}),
+        -0.6,
+        bottom,
+        colors=appearance["edgecolor"],
+        linestyles=(0, (4, 2)),
+        linewidths=0.8,
+        zorder=1,
+    )
     return [(Patch(facecolor="#FFFFFF", **appearance), "split brain: two leaders")]
 
 

@@ -94,10 +94,15 @@ def plot_logs(
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
         style.write(
-            ax, -9, 5 if note else 0, f"node {node.node}" + (f", {role}" if role else ""),
-            fontsize=9, weight="bold" if node.role == "leader" else "normal",
-            color=style.VERMILLION if node.role == "down" else style.BLACK, **left,
-        )  # fmt: skip
+            ax,
+            -9,
+            5 if note else 0,
+            f"node {node.node}" + (f", {role}" if role else ""),
+            fontsize=9,
+            weight="bold" if node.role == "leader" else "normal",
+            color=style.VERMILLION if node.role == "down" else style.BLACK,
+            **left,
+        )
         style.write(ax, -9, -7, note, color=_NOTE, **left)
     caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
     compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _NOT_A_MEMBER]
@@ -245,10 +250,16 @@ def _draw_row(
         face, ink = (colour, _WHITE) if entry.committed else (_WHITE, colour)
         rounded = f"round,pad=0,rounding_size={0.42 * height}"
         cell = FancyBboxPatch(
-            (x + gap, gap - height / 2), width - 2 * gap, height - 2 * gap,
-            boxstyle=rounded if _is_configuration(entry) else "square,pad=0", facecolor=face,
-            edgecolor=colour, linewidth=0.4 + height / 25, gid=f"{gid}-{index}", **common,
-        )  # fmt: skip
+            (x + gap, gap - height / 2),
+            width - 2 * gap,
+            height - 2 * gap,
+            boxstyle=rounded if _is_configuration(entry) else "square,pad=0",
+            facecolor=face,
+            edgecolor=colour,
+            linewidth=0.4 + height / 25,
+            gid=f"{gid}-{index}",
+            **common,
+        )
         ax.add_artist(cell)
         y, size = (0.0, 7.0) if small else (0.18 * height, 0.37 * height)
         style.write(ax, middle, y, str(entry.term), color=ink, fontsize=size, weight="bold", **text)

@@ -104,9 +104,19 @@ class Room:
         x, y = self.ax.transData.inverted().transform(pixels)
         halo = [patheffects.withStroke(linewidth=2.5, foreground="#FFFFFF")] if lowest else None
         style.write(
-            self.ax, x, y, text, fontsize=size, rotation=angle, rotation_mode="anchor",
-            ha="center", va="center_baseline", zorder=5.8, path_effects=halo, **options,
-        )  # fmt: skip
+            self.ax,
+            x,
+            y,
+            text,
+            fontsize=size,
+            rotation=angle,
+            rotation_mode="anchor",
+            ha="center",
+            va="center_baseline",
+            zorder=5.8,
+            path_effects=halo,
+            **options,
+        )
         return True
 
 

@@ -182,6 +182,9 @@ def _node_state(
     to = nodes.get(shown["voted_for"], node)
     is_open = to is not node and to.epoch == epoch and to.role in ("candidate", "leader")
     return NodeState(
-        node.role, ids.get(node.leader, 0), text if epoch else "", _lines(shown["values"]),
+        node.role,
+        ids.get(node.leader, 0),
+        text if epoch else "",
+        _lines(shown["values"]),
         ids[to.node] if is_open else 0,
-    )  # fmt: skip
+    )

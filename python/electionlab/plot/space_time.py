@@ -261,9 +261,15 @@ def _draw_kind(
     if arrived:
         ends = np.array([_ends(f, lanes) for f in arrived])
         style.ArrowHeads(
-            ax, ends[:, :2], ends[:, 2:], facecolors=appearance.colour, linewidths=0, zorder=4,
-            size=5.0 + appearance.width, gid=f"message-arrows-{kind}",
-        )  # fmt: skip
+            ax,
+            ends[:, :2],
+            ends[:, 2:],
+            facecolors=appearance.colour,
+            linewidths=0,
+            zorder=4,
+            size=5.0 + appearance.width,
+            gid=f"message-arrows-{kind}",
+        )
     waits = [f for f in arrived if f.handled_ms > f.end_ms]
     if waits:
         queued = [(f.end_ms, _ends(f, lanes)[3], f.handled_ms, _ends(f, lanes)[3]) for f in waits]
@@ -345,10 +351,17 @@ def _write_roles(ax: Axes, room: Room, lanes: Lanes) -> set[str]:
             continue
         if top - bottom >= size + 1:
             ax.annotate(
-                span.role, (seen[0], y), xytext=(8, 0), textcoords="offset points", zorder=5.8,
-                va="center_baseline", fontsize=size, color=look.text, gid="name-of-role",
+                span.role,
+                (seen[0], y),
+                xytext=(8, 0),
+                textcoords="offset points",
+                zorder=5.8,
+                va="center_baseline",
+                fontsize=size,
+                color=look.text,
+                gid="name-of-role",
                 bbox={"facecolor": look.colour, "linewidth": 0, "pad": 0.6},
-            )  # fmt: skip
+            )
             written.add(span.role)
         elif span.role not in written:
             middles = np.arange(left + width / 2 + 6, right - width / 2, 12)

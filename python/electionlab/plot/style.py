@@ -199,9 +199,13 @@ def write_title(
             look = {**_CAPTION, "fontsize": small}
             letters = CAPTION_LETTERS_PER_IN * FONT_SIZE / small
         title = Axes.set_title(
-            ax, _wrapped(ax, text, letters), loc="left", parse_math=False,
-            pad=18.0 if occupied else 8.0, **look,
-        )  # fmt: skip
+            ax,
+            _wrapped(ax, text, letters),
+            loc="left",
+            parse_math=False,
+            pad=18.0 if occupied else 8.0,
+            **look,
+        )
         # Matplotlib has three titles, and would print its default, the centred one, over ours.
         vars(ax)["set_title"] = functools.partial(_replace_title, ax, title)
     if caption is not None:
@@ -231,19 +235,34 @@ def _write_caption(ax: Axes, title: Text, caption: str) -> None:
     if caption:
         side = title.get_horizontalalignment()
         ax.annotate(
-            caption, ({"left": 0, "center": 0.5, "right": 1}[side], 1), xycoords=title,
-            xytext=(0, 4), textcoords="offset points", ha=side, va="bottom", gid="caption",
-            parse_math=False, annotation_clip=False, **_CAPTION,
-        )  # fmt: skip
+            caption,
+            ({"left": 0, "center": 0.5, "right": 1}[side], 1),
+            xycoords=title,
+            xytext=(0, 4),
+            textcoords="offset points",
+            ha=side,
+            va="bottom",
+            gid="caption",
+            parse_math=False,
+            annotation_clip=False,
+            **_CAPTION,
+        )
 
 
 def write_note(ax: Axes, text: str) -> None:
     """Writes a small note below the label of the x axis."""
     ax.annotate(
-        _wrapped(ax, text, CAPTION_LETTERS_PER_IN), (0, 0), xycoords=(ax.transAxes, ax.xaxis.label),
-        xytext=(0, -6), textcoords="offset points", va="top", gid="note", parse_math=False,
-        annotation_clip=False, **_CAPTION,
-    )  # fmt: skip
+        _wrapped(ax, text, CAPTION_LETTERS_PER_IN),
+        (0, 0),
+        xycoords=(ax.transAxes, ax.xaxis.label),
+        xytext=(0, -6),
+        textcoords="offset points",
+        va="top",
+        gid="note",
+        parse_math=False,
+        annotation_clip=False,
+        **_CAPTION,
+    )
 
 
 def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
@@ -397,9 +416,15 @@ def draw_answers(
     gid = "answer-yes" if granted else "answer-no"
     ax.scatter(x, y, s=60, marker=shape, color=colour, linewidths=0, zorder=zorder, gid=gid)
     ax.scatter(
-        x, y, s=17, marker=sign, facecolors="none", edgecolors="#FFFFFF", linewidths=1.2,
+        x,
+        y,
+        s=17,
+        marker=sign,
+        facecolors="none",
+        edgecolors="#FFFFFF",
+        linewidths=1.2,
         zorder=zorder,
-    )  # fmt: skip
+    )
 
 
 def mark_entry(mark: str) -> tuple[Artist, str]:

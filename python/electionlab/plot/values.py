@@ -113,10 +113,17 @@ def draw_strip(ax: Axes, room: Room, y: float, samples: Sequence[Sample]) -> lis
         for choice in (f"{name}: {text}", text):
             if width_of(shown := style.plain(choice, longest=80)) + 5 <= other[0] - one[0]:
                 ax.annotate(
-                    shown, (start, y), xytext=(3, 0), textcoords="offset points", zorder=5.8,
-                    va="center_baseline", fontsize=style.FONT_SIZE, color=style.INK,
-                    parse_math=False, gid="value",
-                )  # fmt: skip
+                    shown,
+                    (start, y),
+                    xytext=(3, 0),
+                    textcoords="offset points",
+                    zorder=5.8,
+                    va="center_baseline",
+                    fontsize=style.FONT_SIZE,
+                    color=style.INK,
+                    parse_math=False,
+                    gid="value",
+                )
                 break
         else:
             below = [((one[0] + other[0]) / 2, other[1] - 7, 0.0)]

@@ -257,10 +257,15 @@ class Contest:
 
     def _launch(self, node: int) -> None:
         plan = {
-            "recipe": self.recipe, "endpoints": self._endpoints_of[node], "path": self.path,
-            "name": f"contender{node}", "ttl_s": self.ttl_s, "work_ms": self.work_ms,
-            "rest_s": self.rest_s, "storage": self.storage.address,
-        }  # fmt: skip
+            "recipe": self.recipe,
+            "endpoints": self._endpoints_of[node],
+            "path": self.path,
+            "name": f"contender{node}",
+            "ttl_s": self.ttl_s,
+            "work_ms": self.work_ms,
+            "rest_s": self.rest_s,
+            "storage": self.storage.address,
+        }
         self._launched[node] = time.monotonic_ns()
         # Pass on this process's import path, so that the child finds the client library. Also pass
         # on the credentials for servers that were not started here.
@@ -546,9 +551,12 @@ class Contest:
         about = self._cluster.system if self._cluster is not None else {"server": "existing"}
         system = {**about, "recipe": self.recipe, "ttl_s": self.ttl_s, "fenced": self._fenced}
         recorder = Recorder(
-            self.recipe, self.nodes, system, services=[self._service, "storage"],
+            self.recipe,
+            self.nodes,
+            system,
+            services=[self._service, "storage"],
             messages=["Write", "Refused"],
-        )  # fmt: skip
+        )
         storage = self.nodes + 2
         for service in (self.nodes + 1, storage):
             recorder.view(0, service, "service")
@@ -560,8 +568,10 @@ class Contest:
         for number, write in enumerate(self.writes):
             sent, at = round(write.sent_ms * 1e6), round(write.at_ms * 1e6)
             one: dict[str, Any] = {
-                "message": 2 * number, "message_kind": "Write", "fields": {"token": write.token},
-            }  # fmt: skip
+                "message": 2 * number,
+                "message_kind": "Write",
+                "fields": {"token": write.token},
+            }
             recorder.add(sent, "send", node=write.node, peer=storage, other_ns=at, **one)
             recorder.add(at, "deliver", node=storage, peer=write.node, other_ns=sent, **one)
             logged = [e.mono_ns - self._began_ns for e in refusals if e.node == write.node]

@@ -94,8 +94,9 @@ class EtcdCluster(RealCluster):
             ServerError: The servers were not started here, so their settings are unknown.
         """
         if self.external:
-            raise ServerError("these servers were not started here, so their election timeout is "
-                              "not known")  # fmt: skip
+            raise ServerError(
+                "these servers were not started here, so their election timeout is not known"
+            )
         ticks = self.election_ms // self.heartbeat_ms
         return -(-(3 * ticks // 2) * self.heartbeat_ms // 1000)
 
@@ -123,23 +124,37 @@ class EtcdCluster(RealCluster):
         members = (f"member{i + 1}={url(port)}" for i, port in enumerate(self._advertised))
         return [
             self.server.program,
-            "--name", f"member{node}",
-            "--data-dir", str(folder),
-            "--logger", self.logger,
-            "--log-outputs", "stderr",
-            "--log-level", "info",
-            "--listen-client-urls", url(self._client[node - 1]),
-            "--advertise-client-urls", url(self._client[node - 1]),
-            "--listen-peer-urls", url(self._peer[node - 1]),
-            "--initial-advertise-peer-urls", url(self._advertised[node - 1]),
-            "--initial-cluster", ",".join(members),
-            "--initial-cluster-state", "new",
-            "--initial-cluster-token", self.processes.folder.name,
-            "--heartbeat-interval", str(self.heartbeat_ms),
-            "--election-timeout", str(self.election_ms),
+            "--name",
+            f"member{node}",
+            "--data-dir",
+            str(folder),
+            "--logger",
+            self.logger,
+            "--log-outputs",
+            "stderr",
+            "--log-level",
+            "info",
+            "--listen-client-urls",
+            url(self._client[node - 1]),
+            "--advertise-client-urls",
+            url(self._client[node - 1]),
+            "--listen-peer-urls",
+            url(self._peer[node - 1]),
+            "--initial-advertise-peer-urls",
+            url(self._advertised[node - 1]),
+            "--initial-cluster",
+            ",".join(members),
+            "--initial-cluster-state",
+            "new",
+            "--initial-cluster-token",
+            self.processes.folder.name,
+            "--heartbeat-interval",
+            str(self.heartbeat_ms),
+            "--election-timeout",
+            str(self.election_ms),
             f"--pre-vote={str(self.pre_vote).lower()}",
             *self._no_fsync,
-        ]  # fmt: skip
+        ]
 
     def _gateway(self, node: int) -> Gateway:
         if node not in self._gateways:

@@ -84,12 +84,16 @@ class HashicorpCluster(RealCluster):
         folder = self.processes.folder / f"data{node}"
         folder.mkdir(mode=0o700, exist_ok=True)
         return [
-            str(self._program), f"-name=member{node}", f"-data={folder}",
-            f"-listen=127.0.0.1:{self._peer[node - 1]}", f"-clients={self.endpoints[node - 1]}",
-            f"-timeout={self.election_ms}ms", f"-pre-vote={self.pre_vote}",
+            str(self._program),
+            f"-name=member{node}",
+            f"-data={folder}",
+            f"-listen=127.0.0.1:{self._peer[node - 1]}",
+            f"-clients={self.endpoints[node - 1]}",
+            f"-timeout={self.election_ms}ms",
+            f"-pre-vote={self.pre_vote}",
             f"-json={self.json_logs}",
             *(f"member{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self._advertised)),
-        ]  # fmt: skip
+        ]
 
     def _ask(self, node: int, command: str, timeout_s: float = 2.0) -> list[str]:
         with socket.create_connection(("127.0.0.1", self._client[node - 1]), timeout_s) as link:

@@ -126,12 +126,17 @@ class ZooKeeperEnsemble(RealCluster):
             data.mkdir(mode=0o700)
             (data / "myid").write_text(f"{node}\n", encoding="utf-8")
             settings = {
-                "tickTime": self.tick_ms, "initLimit": self.init_limit,
-                "syncLimit": self.sync_limit, "forceSync": "yes" if self._syncs else "no",
-                "dataDir": data, "clientPort": client[node - 1], "maxClientCnxns": 0,
-                "clientPortAddress": "127.0.0.1", "admin.enableServer": "false",
+                "tickTime": self.tick_ms,
+                "initLimit": self.init_limit,
+                "syncLimit": self.sync_limit,
+                "forceSync": "yes" if self._syncs else "no",
+                "dataDir": data,
+                "clientPort": client[node - 1],
+                "maxClientCnxns": 0,
+                "clientPortAddress": "127.0.0.1",
+                "admin.enableServer": "false",
                 "4lw.commands.whitelist": "srvr,ruok",
-            }  # fmt: skip
+            }
             if n > 1:
                 for i in range(n):
                     own = i + 1 == node or not self._partitions
@@ -148,11 +153,19 @@ class ZooKeeperEnsemble(RealCluster):
     def _argv(self, node: int) -> Sequence[str]:
         folder = self.processes.folder
         return [
-            self.server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-            "-XX:-UsePerfData", f"-Dlogback.configurationFile={folder / 'logback.xml'}",
-            f"-Djava.io.tmpdir={folder}", "-Duser.timezone=UTC", "-cp", self.server.classpath,
-            "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(folder / f"member{node}.cfg"),
-        ]  # fmt: skip
+            self.server.java,
+            "-Xmx128m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:-UsePerfData",
+            f"-Dlogback.configurationFile={folder / 'logback.xml'}",
+            f"-Djava.io.tmpdir={folder}",
+            "-Duser.timezone=UTC",
+            "-cp",
+            self.server.classpath,
+            "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+            str(folder / f"member{node}.cfg"),
+        ]
 
     def is_ready(self, node: int) -> bool:
         """Whether a member answers clients."""

@@ -106,12 +106,15 @@ def needless_elections(
     setup = {"network": network, "machine": machine, "machines": machines, "options": options}
     warn_if_changed = watch_parameters([own_policy(protocol)])
     found = estimate_rate(
-        protocol, setup, faults=faults, leader=leader,
+        protocol,
+        setup,
+        faults=faults,
+        leader=leader,
         warm_up_ms=milliseconds("warm_up_ms", warm_up_ms),
         relative_error=above_zero("relative_error", relative_error),
         max_trials=whole_number("max_trials", max_trials, 1000, 10**9),
         seed=whole_number("seed", seed, 0, 2**63 - 1),
-    )  # fmt: skip
+    )
     warn_if_changed()
     if found.warning:
         warnings.warn(found.warning, UsageWarning, stacklevel=user_stacklevel())
@@ -119,10 +122,17 @@ def needless_elections(
 
 
 def estimate_rate(
-    protocol: Protocol | UserProtocol, setup: Mapping[str, Any], *, faults: Iterable[Action] = (),
-    leader: Label | None = None, warm_up_ms: float = 0.0, relative_error: float, max_trials: int,
-    seed: int, negligible: float = 0.0,
-) -> Estimate:  # fmt: skip
+    protocol: Protocol | UserProtocol,
+    setup: Mapping[str, Any],
+    *,
+    faults: Iterable[Action] = (),
+    leader: Label | None = None,
+    warm_up_ms: float = 0.0,
+    relative_error: float,
+    max_trials: int,
+    seed: int,
+    negligible: float = 0.0,
+) -> Estimate:
     """Does the work of `needless_elections`, but leaves it to the caller to show the warning.
 
     ``setup`` holds arguments of `Cluster`. A rate below ``negligible`` is not made more precise.
@@ -219,9 +229,13 @@ def _leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> lis
     for node in protocol.labels:
         try:
             cluster = Cluster(
-                protocol, network=Network(one_way_delay_ms=0.1), options=setup.get("options"),
-                initial_leader=node, seed=0, record=False,
-            )  # fmt: skip
+                protocol,
+                network=Network(one_way_delay_ms=0.1),
+                options=setup.get("options"),
+                initial_leader=node,
+                seed=0,
+                record=False,
+            )
         except ValueError:
             continue  # The node cannot lead, for example because it does not vote.
         cluster.run(max_events=200 * protocol.nodes)
@@ -291,8 +305,10 @@ def _link_patterns(steps: int, ordered: bool) -> list[list[list[dict[str, Any]]]
     kinds = [there, there + back + in_turn]
     if not ordered:
         # Of each heartbeat and its reply, one is lost. Or most messages in both directions are.
-        kinds += [[[_silence(n, 0, a), _silence(n, 0, b)] for n in lengths[1 :: steps // 12]]
-                  for a, b in ((0.5, 1), (0.7, 0.7))]  # fmt: skip
+        kinds += [
+            [[_silence(n, 0, a), _silence(n, 0, b)] for n in lengths[1 :: steps // 12]]
+            for a, b in ((0.5, 1), (0.7, 0.7))
+        ]
     return kinds
 
 
@@ -300,9 +316,14 @@ class _Sampler:
     """Runs trials with one initial leader, and adapts their silences to the elections it sees."""
 
     def __init__(
-        self, protocol: Protocol | UserProtocol, setup: Mapping[str, Any], faults: Sequence[Action],
-        leader: Label, warm_up_ms: float, seed: int,
-    ) -> None:  # fmt: skip
+        self,
+        protocol: Protocol | UserProtocol,
+        setup: Mapping[str, Any],
+        faults: Sequence[Action],
+        leader: Label,
+        warm_up_ms: float,
+        seed: int,
+    ) -> None:
         self.protocol, self.leader = protocol, leader
         self.warm_up_ms: float = warm_up_ms
         self.trials = self.leaderless = 0
@@ -327,9 +348,10 @@ class _Sampler:
         self.after: int = self.before
         machines = [setup.get("machine") or Machine(), *(setup.get("machines") or {}).values()]
         stalls = [
-            kind for kind, name in _STALLS.items()
+            kind
+            for kind, name in _STALLS.items()
             if any(isinstance(getattr(each, name), (Delay, tuple, list)) for each in machines)
-        ]  # fmt: skip
+        ]
         if faults or stalls:
             # A stalled leader cannot step down, so we must wait until it is replaced.
             late = math.ceil(replaced_ms / self.step_ms) - self.before
@@ -365,9 +387,12 @@ class _Sampler:
         lost, replaced, wait_ms = [], [0.0], 0.0
         for attempt in range(8):
             cluster = Cluster(
-                self.protocol, **setup, initial_leader=self.leader, seed=(seed + attempt) % 2**63,
+                self.protocol,
+                **setup,
+                initial_leader=self.leader,
+                seed=(seed + attempt) % 2**63,
                 record=False,
-            )  # fmt: skip
+            )
             cluster.run_for(warm_up_ms + wait_ms)
             if cluster.leader is None and not cluster.run_until_leader():
                 continue
@@ -400,21 +425,25 @@ class _Sampler:
 
     def _add_links(self, others: Sequence[Label]) -> None:
         units = [
-            self._add({"kind": "link", "from": self.leader, "to": node},
-                      {"kind": "link", "from": node, "to": self.leader})
+            self._add(
+                {"kind": "link", "from": self.leader, "to": node},
+                {"kind": "link", "from": node, "to": self.leader},
+            )
             for node in others
-        ]  # fmt: skip
+        ]
         for ordered in self.orders:
             self.groups += [_Group(units, each) for each in _link_patterns(self.steps, ordered)]
         # A short silence is enough if the follower has just drawn a very short timeout.
         timers = [self._add({"kind": "timeout", "from": node}) for node in others]
         patterns = [
-            [_silence(n, share=0.7, once=True) if ordered else _silence(n),
-             _silence(min(n + self.steps // 3, self.steps), share=0.55, levels=levels)]
+            [
+                _silence(n, share=0.7, once=True) if ordered else _silence(n),
+                _silence(min(n + self.steps // 3, self.steps), share=0.55, levels=levels),
+            ]
             for ordered in self.orders
             for n in range(0, self.steps * 2 // 3, self.steps // 16)
             for levels in ([2, 6], [5, 14])
-        ]  # fmt: skip
+        ]
         pairs = [[there, *timer] for (there, _), timer in zip(units, timers, strict=True)]
         self.groups.append(_Group(pairs, patterns))
         self.groups[-1].counts[0] += 1.5  # Very short timeouts rarely come together.
@@ -447,27 +476,41 @@ class _Sampler:
     def sample(self, size: int) -> Array:
         """Runs ``size`` trials and learns from them. Returns each trial's estimate of the rate."""
         request = {
-            "step_ms": self.step_ms, "before": self.before, "after": self.after,
-            "longest": self.steps, "sources": self.sources,
+            "step_ms": self.step_ms,
+            "before": self.before,
+            "after": self.after,
+            "longest": self.steps,
+            "sources": self.sources,
             "groups": [
-                {"units": group.units, "shares": group.counts.tolist(),
-                 "patterns": [{"share": share, "silences": pattern} for share, pattern
-                              in zip(group.shares.tolist(), group.patterns, strict=True)]}
+                {
+                    "units": group.units,
+                    "shares": group.counts.tolist(),
+                    "patterns": [
+                        {"share": share, "silences": pattern}
+                        for share, pattern in zip(
+                            group.shares.tolist(), group.patterns, strict=True
+                        )
+                    ],
+                }
                 for group in self.groups
             ],
-        }  # fmt: skip
+        }
         protocol, span_ms, weights, choices = self.protocol, self.steps * self.step_ms, [], []
         name, options = (
-            (protocol.engine_name, protocol.options) if isinstance(protocol, Protocol)
+            (protocol.engine_name, protocol.options)
+            if isinstance(protocol, Protocol)
             else (protocol, protocol._engine_options())
-        )  # fmt: skip
+        )
 
         # The silences must fall evenly on all phases of the protocol's periodic timers. We do not
         # know the periods, so the time is the sum of two uniform offsets, which favours no phase.
         def run(part: int, runs: Array) -> Any:
             earliest = self.first_end_ms + part * span_ms / 4
-            own = {"first": first + int(runs[0]), "runs": runs.size,
-                   "end_ms": [earliest, earliest + span_ms]}  # fmt: skip
+            own = {
+                "first": first + int(runs[0]),
+                "runs": runs.size,
+                "end_ms": [earliest, earliest + span_ms],
+            }
             return _core.sample_silences(name, protocol.nodes, options, self.config, request | own)
 
         first, parts = self._first + self.trials, np.array_split(np.arange(size), 4)

@@ -80,9 +80,15 @@ def plot_sweep_distributions(
     swept, names = text.legend(result)
     samples = [_sample(result, measure, k, name) for k, name in enumerate(names)]
     return distributions.draw_samples(
-        samples, ax, quantity=words, unit=unit, noun="trial", caption=text.caption(result),
-        legend_title=swept, **options,
-    )  # fmt: skip
+        samples,
+        ax,
+        quantity=words,
+        unit=unit,
+        noun="trial",
+        caption=text.caption(result),
+        legend_title=swept,
+        **options,
+    )
 
 
 def _sample(result: Sweep, measure: str, point: int, name: str) -> Sample:
@@ -311,9 +317,12 @@ def plot_sweep_lines(
         # Shift the curves sideways, so that their error bars do not overlap.
         at = np.array(places) + (0.0 if numeric else 0.5 * aside / max(len(curves), 4))
         look: dict[str, Any] = {
-            "color": charts.COLOURS[count], "marker": charts.MARKERS[count], "markersize": 5,
-            "linewidth": 1.2, "linestyle": "-" if numeric else "",
-        }  # fmt: skip
+            "color": charts.COLOURS[count],
+            "marker": charts.MARKERS[count],
+            "markersize": 5,
+            "linewidth": 1.2,
+            "linestyle": "-" if numeric else "",
+        }
         _draw_curve(ax, at, own, look)
         entries.append((Line2D([], [], **look), charts.wrapped(name or "estimate")))
         if expected is not None:
@@ -407,15 +416,26 @@ def _draw_marks(
         ax.plot(x, one.value, transform=moved, gid="lower-bound", **{**look, **charts.arrow("up")})
         if label:
             ax.annotate(
-                label, (x, one.value), xytext=(0, 19), textcoords="offset points", ha="center",
-                fontsize=style.FONT_SIZE - 1, parse_math=False, gid="bound-text",
-            )  # fmt: skip
+                label,
+                (x, one.value),
+                xytext=(0, 19),
+                textcoords="offset points",
+                ha="center",
+                fontsize=style.FONT_SIZE - 1,
+                parse_math=False,
+                gid="bound-text",
+            )
     for end, side in ((one.low, 0), (one.high, 1)):
         if _is_known(one) and not math.isfinite(end):
             ax.annotate(
-                "", (x, side), (x, one.value), xycoords=edge, textcoords="data", gid="open-end",
+                "",
+                (x, side),
+                (x, one.value),
+                xycoords=edge,
+                textcoords="data",
+                gid="open-end",
                 arrowprops={"arrowstyle": "->", "color": colour, "linestyle": ":", "shrinkB": 0},
-            )  # fmt: skip
+            )
     if _is_doubtful(one):
         ax.plot(x, one.value, markerfacecolor=_WHITE, zorder=3, gid="doubtful", **look)
 
@@ -444,10 +464,18 @@ def _mark_entries(found: Sequence[Estimate]) -> list[tuple[Artist, str]]:
 def _draw_expected(ax: Axes, at: Any, y: Sequence[float], look: Mapping[str, Any]) -> None:
     known = np.isfinite(y)
     ax.plot(
-        at[known], np.array(y)[known], color=look["color"],
-        linestyle=_CLOSED_FORM if look["linestyle"] else "", marker="_", markersize=14,
-        markeredgewidth=1.4, linewidth=1.6, alpha=0.75, zorder=1.5, gid="closed-form",
-    )  # fmt: skip
+        at[known],
+        np.array(y)[known],
+        color=look["color"],
+        linestyle=_CLOSED_FORM if look["linestyle"] else "",
+        marker="_",
+        markersize=14,
+        markeredgewidth=1.4,
+        linewidth=1.6,
+        alpha=0.75,
+        zorder=1.5,
+        gid="closed-form",
+    )
 
 
 # --- heat maps ------------------------------------------------------------------------------------
@@ -496,9 +524,14 @@ def plot_sweep_heatmap(
     ax = style.axes_or_new(ax, *inches)
     norm = _norm(found, colorscale)
     image = ax.imshow(
-        values, origin="lower", aspect="auto", cmap="viridis_r", norm=norm,
-        interpolation="none", gid="heatmap",
-    )  # fmt: skip
+        values,
+        origin="lower",
+        aspect="auto",
+        cmap="viridis_r",
+        norm=norm,
+        interpolation="none",
+        gid="heatmap",
+    )
     if np.isfinite(values).any():
         bar = ax.figure.colorbar(image, ax=ax, pad=0.02, fraction=0.08, aspect=20)
         bar.set_label(_y_label(ax, what, unit), fontsize=style.FONT_SIZE + 1, parse_math=False)
@@ -572,10 +605,17 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
             for (row, column), one in cells.items():
                 plate = {"facecolor": _WHITE, "edgecolor": "none", "pad": 1.5}
                 style.write(
-                    ax, column, row, texts[row, column], ha="center", va="center", color=ink(one),
+                    ax,
+                    column,
+                    row,
+                    texts[row, column],
+                    ha="center",
+                    va="center",
+                    color=ink(one),
                     fontsize=size + (widest * 0.7 * size < width and 3.2 * size < height),
-                    bbox=plate if one.at_least else None, gid="cell",
-                )  # fmt: skip
+                    bbox=plate if one.at_least else None,
+                    gid="cell",
+                )
             if interval and any(map(_is_known, cells.values())):
                 notes.append("in brackets: 95 % interval")
             break
@@ -595,9 +635,15 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
         if marked := {where: one for where, one in cells.items() if has(one)}:
             corners = np.array(list(marked))[:, ::-1] + 0.5 - across / np.array([width, height])
             ax.scatter(
-                corners[:, 0], corners[:, 1], s=across**2, marker=marker, facecolors="none",
-                linewidths=0.7, edgecolors=[ink(one) for one in marked.values()], gid=gid,
-            )  # fmt: skip
+                corners[:, 0],
+                corners[:, 1],
+                s=across**2,
+                marker=marker,
+                facecolors="none",
+                linewidths=0.7,
+                edgecolors=[ink(one) for one in marked.values()],
+                gid=gid,
+            )
             notes.append(f"{note} ({charts.counted(len(marked), 'cell')})")
     return notes
 

@@ -69,16 +69,33 @@ class Work:
         config = {**self.config, "seed": seed}
         if "watch" not in self.experiment:
             return _core.run_trials(
-                self.protocol, self.nodes, self.options, config, self.experiment,
-                first=first, trials=trials, threads=1, progress=keep_going,
-            )  # fmt: skip
+                self.protocol,
+                self.nodes,
+                self.options,
+                config,
+                self.experiment,
+                first=first,
+                trials=trials,
+                threads=1,
+                progress=keep_going,
+            )
         table = _core.watch_detector(
-            str(self.protocol), self.nodes, self.options, config,
-            seed=seed, first=first, trials=trials, **self.experiment["watch"],
-        )  # fmt: skip
+            str(self.protocol),
+            self.nodes,
+            self.options,
+            config,
+            seed=seed,
+            first=first,
+            trials=trials,
+            **self.experiment["watch"],
+        )
         unseen = np.isnan(table["detection_ms"]).astype("uint8")
-        return {**table, "measured": np.ones_like(unseen), "censored": unseen,
-                "violated": np.zeros_like(unseen)}  # fmt: skip
+        return {
+            **table,
+            "measured": np.ones_like(unseen),
+            "censored": unseen,
+            "violated": np.zeros_like(unseen),
+        }
 
     def cluster(
         self,

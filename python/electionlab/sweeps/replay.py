@@ -116,9 +116,12 @@ def _from_definition(point: Point) -> Point:
         nodes = given["config"].get("labels") or given["nodes"]
         protocol = make_protocol(given["protocol"], nodes, given["options"])
         work = Work(
-            protocol.engine_name, protocol.nodes, protocol.options, dict(given["config"]),
+            protocol.engine_name,
+            protocol.nodes,
+            protocol.options,
+            dict(given["config"]),
             dict(given["experiment"]),
-        )  # fmt: skip
+        )
         work.run(point.seed, 0, 0)
     except (KeyError, TypeError, AttributeError) as error:
         raise ValueError(f"cluster: the saved point was altered ({error!r})") from None

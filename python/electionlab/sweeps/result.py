@@ -860,8 +860,14 @@ class Sweep:
                 sources=str(about.get("source_hash", "")),
             )
         except (
-            pa.ArrowException, OSError, KeyError, IndexError, TypeError, ValueError, AttributeError
-        ) as error:  # fmt: skip
+            pa.ArrowException,
+            OSError,
+            KeyError,
+            IndexError,
+            TypeError,
+            ValueError,
+            AttributeError,
+        ) as error:
             text = str(error).splitlines()[0] if str(error) else type(error).__name__
             text = untrusted.shown(text, 300)
             raise ValueError(f"path={str(source)!r}: is not a sweep result ({text})") from None
@@ -950,9 +956,15 @@ class Sweep:
         from electionlab.sweeps.plot import plot_sweep_distributions
 
         return plot_sweep_distributions(
-            self, measure, confidence=confidence, xscale=xscale, legend=legend, title=title, ax=ax,
+            self,
+            measure,
+            confidence=confidence,
+            xscale=xscale,
+            legend=legend,
+            title=title,
+            ax=ax,
             size=size,
-        )  # fmt: skip
+        )
 
     def plot_survival(
         self,
@@ -987,9 +999,17 @@ class Sweep:
         from electionlab.sweeps.plot import plot_sweep_distributions
 
         return plot_sweep_distributions(
-            self, measure, survival=True, confidence=confidence, xscale=xscale, yscale=yscale,
-            legend=legend, title=title, ax=ax, size=size,
-        )  # fmt: skip
+            self,
+            measure,
+            survival=True,
+            confidence=confidence,
+            xscale=xscale,
+            yscale=yscale,
+            legend=legend,
+            title=title,
+            ax=ax,
+            size=size,
+        )
 
     def plot_lines(
         self,
@@ -1029,9 +1049,18 @@ class Sweep:
         from electionlab.sweeps.plot import plot_sweep_lines
 
         return plot_sweep_lines(
-            self, x, measure, statistic, formula=formula, pool=pool, xscale=xscale, yscale=yscale,
-            title=title, ax=ax, size=size,
-        )  # fmt: skip
+            self,
+            x,
+            measure,
+            statistic,
+            formula=formula,
+            pool=pool,
+            xscale=xscale,
+            yscale=yscale,
+            title=title,
+            ax=ax,
+            size=size,
+        )
 
     def plot_heatmap(
         self,

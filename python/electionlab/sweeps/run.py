@@ -228,9 +228,16 @@ def sweep(
         journal = Journal(path_of("save", save), identity, resume=resume)
     warn_if_changed = watch_parameters(own_policy(point.protocol) for point in points)
     result = _run_points(
-        points, runner, trials, progress, seed=seed, first=first_trial, common=common, until=until,
+        points,
+        runner,
+        trials,
+        progress,
+        seed=seed,
+        first=first_trial,
+        common=common,
+        until=until,
         journal=journal,
-    )  # fmt: skip
+    )
     warn_if_changed()
     for warning in warnings_of(result, until):
         warn_direct_caller(warning)

@@ -250,10 +250,17 @@ def tail(
         warn_direct_caller(last["warning"])
     lineages = [(r["example_trial"], r["example_seeds"]) for r in done if r["survivors"][-1]]
     return Tail(
-        **last, above_ms=above_ms, measure=measure, experiment=repr(experiment), curve=curve,
-        relative_error=error, repetitions=len(done), _point=point,
-        event_count=sum(r["events"] for r in (pilot, *done)), _lineages=lineages[:_MAX_EXAMPLES],
-    )  # fmt: skip
+        **last,
+        above_ms=above_ms,
+        measure=measure,
+        experiment=repr(experiment),
+        curve=curve,
+        relative_error=error,
+        repetitions=len(done),
+        _point=point,
+        event_count=sum(r["events"] for r in (pilot, *done)),
+        _lineages=lineages[:_MAX_EXAMPLES],
+    )
 
 
 def _experiment(protocol: Protocol | UserProtocol, given: Experiment | None) -> Experiment:
@@ -294,9 +301,17 @@ def _splitter(
 
     def repeat(levels_ms: list[float], number: int) -> _Repetition:
         found: _Repetition = _core.split_trials(
-            work.protocol, work.nodes, work.options, config, work.experiment,
-            levels_ms, number == 0, particles, number << 32, stop,
-        )  # fmt: skip
+            work.protocol,
+            work.nodes,
+            work.options,
+            config,
+            work.experiment,
+            levels_ms,
+            number == 0,
+            particles,
+            number << 32,
+            stop,
+        )
         if found["measured"] < particles:
             raise ValueError(
                 f"experiment={point.experiment}: only {found['measured']:,} of {found['trials']:,} "

@@ -173,8 +173,9 @@ class Recorder:
         self._protocol = {"name": protocol, "nodes": nodes, "options": {}, "in_python": False}
         self._about = {
             "system": {name: _plain(value) for name, value in system.items()},
-            "services": list(services), "messages": list(messages),
-        }  # fmt: skip
+            "services": list(services),
+            "messages": list(messages),
+        }
         if named := [shown(name) for name in names]:
             self._about["names"] = named
         self._rows: list[dict[str, Any]] = []
@@ -220,9 +221,16 @@ class Recorder:
                     entry |= {"role": role, "leader": leader, "epoch": epoch}
                 rows.append(entry)
         recipe: dict[str, Any] = {
-            "format": FORMAT, "version": VERSION, "engine": _core.__version__,
-            "rows": len(rows), "hash": "", "protocol": self._protocol, "observed": self._about,
-            "config": {}, "journal": [], "events": rows[-1]["step"] if rows else 0,
+            "format": FORMAT,
+            "version": VERSION,
+            "engine": _core.__version__,
+            "rows": len(rows),
+            "hash": "",
+            "protocol": self._protocol,
+            "observed": self._about,
+            "config": {},
+            "journal": [],
+            "events": rows[-1]["step"] if rows else 0,
             "end_ns": end_ns,
-        }  # fmt: skip
+        }
         return ObservedTrace(recipe, rows)

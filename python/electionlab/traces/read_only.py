@@ -93,8 +93,10 @@ class _Rows:
             "epoch": numbers("epoch", 0),
             "other_ns": numbers("other_ns", -1),
             "text": codes("note", notes, 0, -1, np.int32),
-            "body": none, "first": none, "second": none,
-        }  # fmt: skip
+            "body": none,
+            "first": none,
+            "second": none,
+        }
         for column in columns.values():
             column.flags.writeable = False
         return columns
@@ -307,10 +309,16 @@ def checked_rows(
     """
     last, end = 0, whole_number("end_ns", file.header.get("end_ns"), 0, 2**63 - 1)
     allowed = {
-        "kind": _core.row_kinds, "role": _core.roles, "reason": _core.drop_reasons,
-        "action": _core.action_kinds, "message_kind": about["messages"], "timer": about["timers"],
-        "node": set(labels), "peer": set(labels), "leader": {None, *labels},
-    }  # fmt: skip
+        "kind": _core.row_kinds,
+        "role": _core.roles,
+        "reason": _core.drop_reasons,
+        "action": _core.action_kinds,
+        "message_kind": about["messages"],
+        "timer": about["timers"],
+        "node": set(labels),
+        "peer": set(labels),
+        "leader": {None, *labels},
+    }
     rows = []
     for number, line in enumerate(io.BytesIO(file.rows), start=2):
         row = untrusted.parse_json(line)

@@ -152,11 +152,19 @@ def messages(trace: Trace, kind: str | None) -> pd.DataFrame:
     labels = trace.labels
     lines = [
         (
-            m.number, m.kind, labels[m.sender - 1], labels[m.receiver - 1], m.sent_ms,
-            m.delivered_ms, m.fate, m.reason, m.deliveries, *map(each.get, names),
+            m.number,
+            m.kind,
+            labels[m.sender - 1],
+            labels[m.receiver - 1],
+            m.sent_ms,
+            m.delivered_ms,
+            m.fate,
+            m.reason,
+            m.deliveries,
+            *map(each.get, names),
         )
         for m, each in zip(found, fields, strict=True)
-    ]  # fmt: skip
+    ]
     return pd.DataFrame(_columns(trace, lines, types))
 
 
@@ -249,9 +257,13 @@ _VOTES = {
 def leaders(trace: Trace) -> pd.DataFrame:
     """Returns one line for each reign; see `electionlab.Trace.leaders`."""
     types = {
-        "node": NODE, "epoch": "int64", "from_ms": "float64", "to_ms": "float64", "ended": "str",
+        "node": NODE,
+        "epoch": "int64",
+        "from_ms": "float64",
+        "to_ms": "float64",
+        "ended": "str",
         "reason": "str",
-    }  # fmt: skip
+    }
     reigns, c = timeline.reigns(trace), trace.columns
     notes = collections.defaultdict(list)
     ends = [reign.end_step for reign in reigns if reign.ended]
@@ -260,9 +272,13 @@ def leaders(trace: Trace) -> pd.DataFrame:
         notes[int(c["step"][row]), int(c["node"][row])].append(trace.text(row))
     lines = [
         (
-            trace.labels[r.node - 1], r.epoch, r.start_ms, r.end_ms, r.ended,
+            trace.labels[r.node - 1],
+            r.epoch,
+            r.start_ms,
+            r.end_ms,
+            r.ended,
             "; ".join(notes[r.end_step, r.node]) or None,
         )
         for r in reigns
-    ]  # fmt: skip
+    ]
     return table(trace, lines, types)

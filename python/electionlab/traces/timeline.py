@@ -419,9 +419,16 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     picked = [
         c[name][rows].tolist()
         for name in (
-            "kind", "time_ns", "message", "message_kind", "node", "peer", "other_ns", "detail"
+            "kind",
+            "time_ns",
+            "message",
+            "message_kind",
+            "node",
+            "peer",
+            "other_ns",
+            "detail",
         )
-    ]  # fmt: skip
+    ]
     reasons = list(_core.drop_reasons)
     sent: dict[int, _Sent] = {}
     waiting = _QueuedMessages()

@@ -707,9 +707,14 @@ class Trace:
         from electionlab import debugger
 
         debugger.write_html(
-            self, path, title=title, positions=positions, bookmarks=bookmarks, view=view,
+            self,
+            path,
+            title=title,
+            positions=positions,
+            bookmarks=bookmarks,
+            view=view,
             opens_at=opens_at,
-        )  # fmt: skip
+        )
 
     def to_mermaid(
         self,
@@ -770,10 +775,21 @@ class Trace:
         from electionlab import plot
 
         return plot.plot_space_time(
-            self, ax=ax, start_ms=start_ms, end_ms=end_ms, nodes=nodes, kinds=kinds,
-            max_messages=max_messages, labels=labels, late_after_ms=late_after_ms, zoom=zoom,
-            logs=logs, title=title, legend=legend, size=size,
-        )  # fmt: skip
+            self,
+            ax=ax,
+            start_ms=start_ms,
+            end_ms=end_ms,
+            nodes=nodes,
+            kinds=kinds,
+            max_messages=max_messages,
+            labels=labels,
+            late_after_ms=late_after_ms,
+            zoom=zoom,
+            logs=logs,
+            title=title,
+            legend=legend,
+            size=size,
+        )
 
     def animate(
         self,
@@ -834,9 +850,15 @@ class Trace:
         from electionlab import plot
 
         return plot.plot_roles(
-            self, ax=ax, start_ms=start_ms, end_ms=end_ms, nodes=nodes, title=title, legend=legend,
+            self,
+            ax=ax,
+            start_ms=start_ms,
+            end_ms=end_ms,
+            nodes=nodes,
+            title=title,
+            legend=legend,
             size=size,
-        )  # fmt: skip
+        )
 
 
 def changed_by_replay(what: str) -> ReplayError:

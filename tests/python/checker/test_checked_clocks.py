@@ -47,8 +47,10 @@ def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
         for node in state.nodes:
             real = cluster.node(node["node"])
             assert (real.role, real.leader, real.epoch) == (
-                node["role"], node["leader"], node["epoch"],
-            )  # fmt: skip
+                node["role"],
+                node["leader"],
+                node["epoch"],
+            )
             fields = cluster._node_fields(node["node"])
             for part in ("disk", "durable", "memory"):
                 relative = relative_times(fields[part], real.clock_ms, -horizon_ms)
@@ -130,8 +132,9 @@ def test_a_run_with_clock_drift_matches_the_simulator() -> None:
         bounds=el.checker.Bounds(epoch=2),
     ).counterexample
     assert run is not None
-    clocks = [run.cluster().node(node).clock_ms - run.cluster(0).node(node).clock_ms
-              for node in (1, 2, 3)]  # fmt: skip
+    clocks = [
+        run.cluster().node(node).clock_ms - run.cluster(0).node(node).clock_ms for node in (1, 2, 3)
+    ]
     ticks = [step["step"] for step in run.steps].count("tick")
     assert clocks == [7.5 * ticks, 10 * ticks, 12.5 * ticks]
     horizon_ms = run.cluster(0).node(1).clock_ms
@@ -241,12 +244,18 @@ def test_rules_that_read_absolute_time_need_a_time_bound() -> None:
 def test_a_horizon_that_is_too_short_is_reported() -> None:
     settings = {"tick_ms": 10.0, "one_way_delay_ms": 10.0}
     bounds = el.checker.Bounds(depth=25)
-    assert "clock" in el.check(
-        lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=5), bounds=bounds
-    ).bounds_hit  # fmt: skip
-    assert "clock" not in el.check(
-        lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=300), bounds=bounds
-    ).bounds_hit  # fmt: skip
+    assert (
+        "clock"
+        in el.check(
+            lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=5), bounds=bounds
+        ).bounds_hit
+    )
+    assert (
+        "clock"
+        not in el.check(
+            lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=300), bounds=bounds
+        ).bounds_hit
+    )
 
 
 @pytest.mark.parametrize(

@@ -57,11 +57,15 @@ def test_every_argument_takes_labels(labels: list[Any]) -> None:
         return state.partition == f"{third} | {min(first, second)} {max(first, second)}"
 
     result = el.check(
-        el.RaftLog(labels, voters=[first, second]), [], sometimes=[handed_over, split],
-        initial_leader=first, options={third: {"heartbeat_interval_ms": 20}},
+        el.RaftLog(labels, voters=[first, second]),
+        [],
+        sometimes=[handed_over, split],
+        initial_leader=first,
+        options={third: {"heartbeat_interval_ms": 20}},
         commands=[el.actions.command(first, "TransferLeadership", to=second)],
-        faults=Budget(partitions=1, partition_family=[[{third}, {first, second}]]), bounds=SMALL,
-    )  # fmt: skip
+        faults=Budget(partitions=1, partition_family=[[{third}, {first, second}]]),
+        bounds=SMALL,
+    )
     for run in result.witnesses.values():
         assert run is not None
         assert run.states[0].leaders == [first]
@@ -116,9 +120,22 @@ def test_an_endless_run_has_labels() -> None:
 
 def test_the_command_takes_labels() -> None:
     said = document(
-        "check", "raft", "--nodes", "carol,alice,bob", "--initial-leader", "bob", "--epoch", "2",
-        "--copies", "1", "-i", "one_leader_at_a_time", "-o", "alice.pre_vote=true", code=1,
-    )  # fmt: skip
+        "check",
+        "raft",
+        "--nodes",
+        "carol,alice,bob",
+        "--initial-leader",
+        "bob",
+        "--epoch",
+        "2",
+        "--copies",
+        "1",
+        "-i",
+        "one_leader_at_a_time",
+        "-o",
+        "alice.pre_vote=true",
+        code=1,
+    )
     assert {step["node"] for step in said["counterexamples"][0]["steps"]} <= set(NAMES)
 
 
@@ -134,9 +151,12 @@ def test_a_soak_test_does_not_depend_on_the_labels(make: Any, labels: list[Any])
 def test_a_soak_failure_has_labels_and_reports_its_shrinking() -> None:
     reports: list[int] = []
     found = el.studies.soak(
-        el.Raft(NAMES, mutations={"double_vote"}), faults=500, threads=1, max_failures=1,
+        el.Raft(NAMES, mutations={"double_vote"}),
+        faults=500,
+        threads=1,
+        max_failures=1,
         progress=lambda injected, _: reports.append(injected),
-    )  # fmt: skip
+    )
     failure = found.failures[0]
     assert failure.cluster.violations[0]["node"] in NAMES
     assert failure.broken in failure.scenario.partition("----")[2]

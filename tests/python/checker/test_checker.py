@@ -64,8 +64,10 @@ def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
     for node in state.nodes:
         real = cluster.node(node["node"])
         assert (real.role, real.leader, real.epoch) == (
-            node["role"], node["leader"], node["epoch"],
-        )  # fmt: skip
+            node["role"],
+            node["leader"],
+            node["epoch"],
+        )
         fields = cluster._node_fields(node["node"])
         for part in ("disk", "durable", "memory"):
             assert fields[part] == node[part], (node["node"], part)
@@ -135,22 +137,45 @@ STEPS: list[tuple[dict[str, Any], Any, list[str]]] = [
     ({}, lambda s: s.nodes[0]["memory"]["asked"] == 1, ["command"]),
     ({"crashes": 1}, lambda s: s.nodes[1]["role"] == "down", ["crash"]),
     ({"crashes": 1}, lambda s: (s.nodes[1]["memory"] or {}).get("back") == 1, ["crash", "restart"]),
-    ({"crashes": 1, "lost_disks": 1}, lambda s: s.nodes[1]["disk"]["lives"] == -8,
-     ["crash", "restart_empty"]),
+    (
+        {"crashes": 1, "lost_disks": 1},
+        lambda s: s.nodes[1]["disk"]["lives"] == -8,
+        ["crash", "restart_empty"],
+    ),
     ({"reboots": 1}, lambda s: s.nodes[1]["disk"]["lives"] == 2, ["reboot"]),
-    ({"losses": 1}, lambda s: len(s.messages) == 1 and s.nodes[1]["memory"]["heard"] == 0
-     and s.nodes[2]["memory"]["heard"] == 0, ["lose"]),
-    ({"duplicates": 1}, lambda s: s.nodes[2]["memory"]["heard"] == 2,
-     ["duplicate", "deliver", "deliver"]),
+    (
+        {"losses": 1},
+        lambda s: (
+            len(s.messages) == 1
+            and s.nodes[1]["memory"]["heard"] == 0
+            and s.nodes[2]["memory"]["heard"] == 0
+        ),
+        ["lose"],
+    ),
+    (
+        {"duplicates": 1},
+        lambda s: s.nodes[2]["memory"]["heard"] == 2,
+        ["duplicate", "deliver", "deliver"],
+    ),
     ({"pauses": 1}, lambda s: s.nodes[1]["role"] == "paused", ["pause"]),
-    ({"partitions": 1}, lambda s: s.partition == "2 3 | 1" or s.partition == "1 3 | 2",
-     ["partition"]),
-    ({"partitions": 1}, lambda s: not s.messages and s.partition == ""
-     and all(n["memory"]["heard"] == 0 for n in s.nodes),
-     ["partition", "arrive_in_vain", "arrive_in_vain", "heal"]),
-    ({"crashes": 1, "partitions": 1, "one_way": True},
-     lambda s: "-/->" in s.partition and s.nodes[2]["role"] == "down", ["crash", "partition"]),
-]  # fmt: skip
+    (
+        {"partitions": 1},
+        lambda s: s.partition == "2 3 | 1" or s.partition == "1 3 | 2",
+        ["partition"],
+    ),
+    (
+        {"partitions": 1},
+        lambda s: (
+            not s.messages and s.partition == "" and all(n["memory"]["heard"] == 0 for n in s.nodes)
+        ),
+        ["partition", "arrive_in_vain", "arrive_in_vain", "heal"],
+    ),
+    (
+        {"crashes": 1, "partitions": 1, "one_way": True},
+        lambda s: "-/->" in s.partition and s.nodes[2]["role"] == "down",
+        ["crash", "partition"],
+    ),
+]
 
 
 @pytest.mark.parametrize(
@@ -203,8 +228,13 @@ def test_python_predicates_serve_as_invariants_and_reachability_goals() -> None:
 
 
 def timed_bully() -> el.protocols.Protocol:
-    return el.Bully(3, answer_timeout_ms=30, coordinator_timeout_ms=60,
-                    heartbeat_interval_ms=30, leader_timeout_ms=50)  # fmt: skip
+    return el.Bully(
+        3,
+        answer_timeout_ms=30,
+        coordinator_timeout_ms=60,
+        heartbeat_interval_ms=30,
+        leader_timeout_ms=50,
+    )
 
 
 IN_TIME = el.checker.Timing(tick_ms=5, one_way_delay_ms=(5, 10))
@@ -307,9 +337,15 @@ def test_a_progress_callback_can_stop_a_search_with_a_partial_result() -> None:
     result = el.check(el.Raft(3), bounds=el.checker.Bounds(epoch=2, copies=1), progress=progress)
     assert len(reports) == 3
     assert set(reports[0]) == {
-        "states", "transitions", "handler_calls", "comparisons", "depth", "frontier", "bytes",
+        "states",
+        "transitions",
+        "handler_calls",
+        "comparisons",
+        "depth",
+        "frontier",
+        "bytes",
         "seconds",
-    }  # fmt: skip
+    }
     assert result.interrupted
     assert not result.exhausted
     assert result.states >= reports[-1]["states"] > 1
@@ -442,8 +478,11 @@ def test_a_cycle_is_a_liveness_counterexample() -> None:
     assert len(result.prefix) == 0
     assert result.cycle is not None
     assert [(step["step"], step["node"]) for step in result.cycle] == [
-        ("deliver", 2), ("deliver", 3), ("deliver", 4), ("deliver", 1),
-    ]  # fmt: skip
+        ("deliver", 2),
+        ("deliver", 3),
+        ("deliver", 4),
+        ("deliver", 1),
+    ]
     assert "4 steps repeated forever" in str(result)
     assert result.states == 4
 

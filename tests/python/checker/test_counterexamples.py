@@ -37,9 +37,16 @@ def long_run(protocol: Any, seed: int, **asked: Any) -> Run:
     """Returns a random run of 80 steps, or a shorter one if the runs end earlier."""
     visits = itertools.count()
     result = el.check(
-        protocol, [], sometimes={"long": lambda _: next(visits) >= 80}, search="walks",
-        seed=seed, runs=8, faults=FAULTS, bounds=Bounds(copies=2), **asked,
-    )  # fmt: skip
+        protocol,
+        [],
+        sometimes={"long": lambda _: next(visits) >= 80},
+        search="walks",
+        seed=seed,
+        runs=8,
+        faults=FAULTS,
+        bounds=Bounds(copies=2),
+        **asked,
+    )
     run = result.witnesses["long"]
     assert run is not None
     return run
@@ -85,12 +92,17 @@ def test_a_run_to_a_leader_shrinks(name: str) -> None:
     protocol = ALL[name](3)
     runs = [
         el.check(
-            protocol, [], sometimes=[somebody_leads], search="walks", runs=10,
-            faults=Budget(crashes=1, duplicates=3), bounds=Bounds(copies=2),
+            protocol,
+            [],
+            sometimes=[somebody_leads],
+            search="walks",
+            runs=10,
+            faults=Budget(crashes=1, duplicates=3),
+            bounds=Bounds(copies=2),
             **model(kind, protocol),
         ).witnesses["somebody_leads"]
         for kind in ("multiset", "duplicating", "until" if name in COUNT_BY_CLOCK else "timing")
-    ]  # fmt: skip
+    ]
     assert any(run is not None for run in runs)
     for run in runs:
         if run is not None:

@@ -42,9 +42,20 @@ def test_check_reports_the_verdict_and_its_bounds() -> None:
 
 def test_check_prints_plots_and_saves_the_shortest_counterexample() -> None:
     result = call(
-        "check", "raft", "-i", "one_leader_at_a_time", "--epoch", "2", "--copies", "1",
-        "--plot", "run.png", "--save", "run.jsonl", code=1,
-    )  # fmt: skip
+        "check",
+        "raft",
+        "-i",
+        "one_leader_at_a_time",
+        "--epoch",
+        "2",
+        "--copies",
+        "1",
+        "--plot",
+        "run.png",
+        "--save",
+        "run.jsonl",
+        code=1,
+    )
     assert "one_leader_at_a_time, 6 steps:" in result.stdout
     assert "leads term 2" in result.stdout
     assert Path("run.png").read_bytes().startswith(PNG)
@@ -53,8 +64,20 @@ def test_check_prints_plots_and_saves_the_shortest_counterexample() -> None:
 
 def test_check_prints_json() -> None:
     mutation = 'mutations=["double_vote"]'
-    said = document("check", "raft", "-o", mutation, "--epoch", "1", "--copies", "1", "--depth",
-                    "8", "--all", code=1)  # fmt: skip
+    said = document(
+        "check",
+        "raft",
+        "-o",
+        mutation,
+        "--epoch",
+        "1",
+        "--copies",
+        "1",
+        "--depth",
+        "8",
+        "--all",
+        code=1,
+    )
     assert said["violated"] is True
     assert {run["invariant"]: len(run["steps"]) for run in said["counterexamples"]} == {
         "one_vote_per_term": 3,
@@ -66,10 +89,25 @@ def test_check_prints_json() -> None:
 
 
 def test_check_takes_its_timing_from_the_options() -> None:
-    options = [f"--option={name}_timeout_ms={ms}" for name, ms in
-               (("answer", 30), ("coordinator", 60), ("leader", 50))]  # fmt: skip
-    bully = ["check", "bully", *options, "-o", "heartbeat_interval_ms=30", "--tick", "5",
-             "-i", "one_leader_at_a_time", "--crashes", "2", "--restarts", "0"]  # fmt: skip
+    options = [
+        f"--option={name}_timeout_ms={ms}"
+        for name, ms in (("answer", 30), ("coordinator", 60), ("leader", 50))
+    ]
+    bully = [
+        "check",
+        "bully",
+        *options,
+        "-o",
+        "heartbeat_interval_ms=30",
+        "--tick",
+        "5",
+        "-i",
+        "one_leader_at_a_time",
+        "--crashes",
+        "2",
+        "--restarts",
+        "0",
+    ]
     assert document(*bully, "--timing-delay", "5:10")["states"] == 4266
     assert document(*bully, "--timing-delay", "5..10")["proved"] is True
     assert document(*bully, "--timing-delay", "5:20", code=1)["depth"] == 27
@@ -124,9 +162,12 @@ def long_check(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[str], int]]:
     ours, theirs = os.pipe()
     process = subprocess.Popen(
         [sys.executable, "-c", MAIN, *LONG, "--threads", "2"],
-        stdout=subprocess.PIPE, stderr=theirs, text=True, cwd=tmp_path,
+        stdout=subprocess.PIPE,
+        stderr=theirs,
+        text=True,
+        cwd=tmp_path,
         env=os.environ | {"TMPDIR": str(tmp_path)},
-    )  # fmt: skip
+    )
     os.close(theirs)
     try:
         yield process, ours
@@ -197,9 +238,12 @@ def terms_do_not_fall(before: el.checker.CheckedState, after: el.checker.Checked
 
 def test_only_the_last_step_of_a_counterexample_violates_a_step_invariant() -> None:
     result = el.check(
-        el.Raft(3), [], between=[campaigns_only_without_leader, terms_do_not_fall],
-        bounds=el.checker.Bounds(epoch=2, copies=1, depth=6), stop_at_first=False,
-    )  # fmt: skip
+        el.Raft(3),
+        [],
+        between=[campaigns_only_without_leader, terms_do_not_fall],
+        bounds=el.checker.Bounds(epoch=2, copies=1, depth=6),
+        stop_at_first=False,
+    )
     assert result.invariants == ["campaigns_only_without_leader", "terms_do_not_fall"]
     (run,) = result.counterexamples
     assert run.name == "campaigns_only_without_leader"
@@ -309,9 +353,11 @@ def raft(seed: int) -> el.Cluster:
         el.actions.at_random(el.actions.partition(), every_ms=1800),
     ]
     return el.Cluster(
-        el.Raft(5, mutations={"double_vote"}), seed=seed, actions=plans,
+        el.Raft(5, mutations={"double_vote"}),
+        seed=seed,
+        actions=plans,
         network=el.Network(loss_probability=0.05),
-    )  # fmt: skip
+    )
 
 
 def lease() -> el.Cluster:

@@ -101,9 +101,11 @@ def test_yarns_breadcrumb_znode_prevents_two_active_leaders_but_a_lock_alone_doe
     facts = result("yarn", seed).facts
     took_over = {label: facts[f"{label}_took_over"] for label in result("yarn", seed).clusters}
     assert took_over == {
-        "lock_only": "yes", "breadcrumb": "yes", "unreachable_goes_on": "yes",
+        "lock_only": "yes",
+        "breadcrumb": "yes",
+        "unreachable_goes_on": "yes",
         "unreachable_gives_up": "no",
-    }  # fmt: skip
+    }
 
 
 @SEEDS
@@ -114,8 +116,11 @@ def test_a_configuration_regresses_unless_epochs_are_compared(seed: int) -> None
     assert of("any_write_configuration_went_back_times") > 5
     assert 50 < of("any_write_readers_saw_an_older_leaders_ms") < 1000
     assert of("any_write_runs_that_went_back") == RUNS
-    for what in ("configuration_went_back_times", "readers_saw_an_older_leaders_ms",
-                 "runs_that_went_back"):  # fmt: skip
+    for what in (
+        "configuration_went_back_times",
+        "readers_saw_an_older_leaders_ms",
+        "runs_that_went_back",
+    ):
         assert of(f"compare_epoch_{what}") == 0
     answered = "reads_{}_from_the_old_leader_answered"
     assert of(answered.format("unchecked")) == 20 * 50

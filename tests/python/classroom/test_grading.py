@@ -144,9 +144,11 @@ def test_a_run_that_breaks_the_rules_of_a_task_fails() -> None:
     odd.run(until=1000)
     assert missing(task.judge(odd)) == ["machines"]
     short = el.classroom.Task(
-        name="long", title="Longer than it was.", protocol="raft",
+        name="long",
+        title="Longer than it was.",
+        protocol="raft",
         goals={"two_leaders_at_once": {"at_least_ms": 5000}},
-    )  # fmt: skip
+    )
     judged = short.judge(_split())
     assert missing(judged) == ["two_leaders_at_once"]
     assert judged.points == 0.0
@@ -171,9 +173,12 @@ def test_faults_of_every_kind_are_counted() -> None:
     total = 2 + report["messages_lost"] + report["messages_duplicated"]
     for most, met in ((total, True), (total - 1, False)):
         task = el.classroom.Task(
-            name="t", title="t", protocol="raft", goals={"nobody_leads": {"at_least_ms": 0}},
+            name="t",
+            title="t",
+            protocol="raft",
+            goals={"nobody_leads": {"at_least_ms": 0}},
             faults_at_most=most,
-        )  # fmt: skip
+        )
         (faults,) = (c for c in task.judge(cluster).criteria if c.name == "faults")
         assert faults.met == met, faults
     lost = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
@@ -253,7 +258,7 @@ def _checksummed(lines: list[str]) -> str:
         (lambda lines: "[" * 100_000, "JSON"),
         (lambda lines: '{"format": "electionlab-trace", "protocol": []}\n', "version"),
     ],
-)  # fmt: skip
+)
 def test_forged_events_earn_no_points(
     tmp_path: Path, forge: Callable[[list[str]], str | list[str]], said: str
 ) -> None:
@@ -353,13 +358,15 @@ def _hidden_faults() -> dict[str, el.Cluster]:
             el.Raft(5), seed=1, initial_leader=1, network=el.Network(links=apart)
         ),
         "failover": el.Cluster(
-            el.Raft(5), seed=1, initial_leader=1,
+            el.Raft(5),
+            seed=1,
+            initial_leader=1,
             network=el.Network(one_way_delay_ms=5, links=slow),
         ),
         "bully_split": el.Cluster(
             el.Bully(5), seed=1, initial_leader=5, network=el.Network(links=apart)
         ),
-    }  # fmt: skip
+    }
     for task, fencing in (("stale_write", "none"), ("fenced", "token")):
         work = el.Resource(fencing=fencing)
         found[task] = el.Cluster(
@@ -415,9 +422,14 @@ def test_a_hostile_submission_does_not_affect_the_grades_of_other_files(tmp_path
     _split().trace.save(tmp_path / "folder.jsonl" / "ann.jsonl")
     grades = el.classroom.grade(tmp_path, "two_leaders")
     assert {one.who: one.passed for one in grades} == {
-        "=HYPERLINK(1)": True, "deep": False, "eve\\u202e": True, "folder.jsonl/ann": True,
-        "forged": False, "long": False, "surrogate": False,
-    }  # fmt: skip
+        "=HYPERLINK(1)": True,
+        "deep": False,
+        "eve\\u202e": True,
+        "folder.jsonl/ann": True,
+        "forged": False,
+        "long": False,
+        "surrogate": False,
+    }
     table = tmp_path / "grades.csv"
     result = call(tmp_path, "-t", "two_leaders", "--csv", table, code=1)
     said = result.stdout.splitlines()
@@ -441,8 +453,12 @@ def test_pipes_links_and_control_codes_in_names_do_not_affect_other_grades(tmp_p
     (tmp_path / "nowhere.jsonl").symlink_to("nothing")
     (tmp_path / "circle.jsonl").symlink_to("circle.jsonl")
     assert {one.who: one.passed for one in el.classroom.grade(tmp_path, "two_leaders")} == {
-        "circle": False, "eve\\n\\x1b[8m": True, "nowhere": False, "pipe": False, "zero": False,
-    }  # fmt: skip
+        "circle": False,
+        "eve\\n\\x1b[8m": True,
+        "nowhere": False,
+        "pipe": False,
+        "zero": False,
+    }
     said = call(tmp_path, "-t", "two_leaders", code=1).stdout.splitlines()
     assert "1 of 5 passed" in said
     assert all(line.isprintable() for line in said)
@@ -464,8 +480,10 @@ def test_file_names_from_editors_and_browsers_are_recognised(tmp_path: Path) -> 
     ann = [str(folder / "ann.json"), str(folder / "ann.jsonl")]
     assert sorted(one.who for one in grades) == sorted(["a", "b", "c", "d (1)", *ann])
     assert set(grades.left_out) == {
-        str(folder / "notes.pdf"), str(folder / "._a.jsonl"), f"{folder / 'empty'}/ (empty)",
-    }  # fmt: skip
+        str(folder / "notes.pdf"),
+        str(folder / "._a.jsonl"),
+        f"{folder / 'empty'}/ (empty)",
+    }
     assert f"left out: {folder / 'notes.pdf'}" in call(folder, "-t", "two_leaders", code=0).stdout
 
 
@@ -506,8 +524,11 @@ def test_a_submission_must_use_the_seed_assigned_to_its_student(tmp_path: Path) 
     )
     grades = el.classroom.grade(folder, "two_leaders", seeds=seeds)
     assert {one.who: missing(one) for one in grades} == {
-        "Jo\u0308rg/bob": [], "ann": [], "bob": ["seed"], "eve": ["seed"],
-    }  # fmt: skip
+        "Jo\u0308rg/bob": [],
+        "ann": [],
+        "bob": ["seed"],
+        "eve": ["seed"],
+    }
     assert grades.nothing_from == ("zoe",)
     said = call(folder, "-t", "two_leaders", "--seeds", seeds, code=1).stdout
     assert "NO  seed: 101; it must be 102" in said

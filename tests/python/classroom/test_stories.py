@@ -50,40 +50,84 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].members >= COUNTS[n]),
     (r"[Nn]ode (\d) (?:still )?(?:crashes)", lambda m, n: role(m[0], n) == "down" != role(m[1], n)),
     (r"Node (\d) freezes", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
-    (r"Node (\d) wakes up", lambda m, n: any(
-        e.get("do") == {"action": "resume", "node": int(n)} and e["at_ns"] / 1e6 == m[0].now
-        for e in m[0]._journal())),
-    (r"so (?:node (\d)|it) leads(?: too)?\b|node (\d) leads term|^Node (\d) leads",
-     lambda m, *n: not any(n) or all(role(m[0], x) == "leader" for x in n if x)),
+    (
+        r"Node (\d) wakes up",
+        lambda m, n: any(
+            e.get("do") == {"action": "resume", "node": int(n)} and e["at_ns"] / 1e6 == m[0].now
+            for e in m[0]._journal()
+        ),
+    ),
+    (
+        r"so (?:node (\d)|it) leads(?: too)?\b|node (\d) leads term|^Node (\d) leads",
+        lambda m, *n: not any(n) or all(role(m[0], x) == "leader" for x in n if x),
+    ),
     (r"Node (\d) .*so it leads", lambda m, n: role(m[0], n) == "leader"),
     (r"leads? term (\d)", lambda m, t: m[0].node(m[0].leader).epoch == int(t)),
-    (r"^(Three) of (five) votes",
-     lambda m, k, n: votes(m[0], m[0].leader) == COUNTS[k] and m[0].members == COUNTS[n]),
-    (r"Node (\d) has (three) of (\w+) votes",
-     lambda m, x, k, n: votes(m[0], x) == COUNTS[k] and m[0].members == COUNTS[n]),
-    (r"Node (\d) (?:times out|hears no heartbeat)",
-     lambda m, n: role(m[0], n) == "candidate" and timer_ran_out(m, n, "election")),
-    (r"Node (\d) hears no leader",
-     lambda m, n: role(m[0], n) == "candidate" and timer_ran_out(m, n, "leader")),
-    (r"asks? for (?:the|their|)\s*votes? in term (\d)",
-     lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes.values())),
-    (r"Node (\d) still has its vote, so it says yes",
-     lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n))),
-    (r"Node (\d) has voted for itself, so it says no to node (\d)",
-     lambda m, n, to: m[0].node(int(n))["voted_for"] == int(n)
-     and any(not f["granted"] for f in in_flight(m[0], "VoteReply", n, to))),
-    (r"^(Two) votes against two", lambda m, k: sorted(
-        votes(m[0], x.node) for x in m[0].nodes.values() if x.role == "candidate") == [2, 2]),
-    (r"nobody wins term (\d)",
-     lambda m, t: not m[0].acting_leaders and all(x.epoch == int(t) for x in m[0].nodes.values())),
-    (r"Node (\d) is higher than node (\d), so it answers",
-     lambda m, a, b: a > b and bool(in_flight(m[0], "Ok", a, b))),
+    (
+        r"^(Three) of (five) votes",
+        lambda m, k, n: votes(m[0], m[0].leader) == COUNTS[k] and m[0].members == COUNTS[n],
+    ),
+    (
+        r"Node (\d) has (three) of (\w+) votes",
+        lambda m, x, k, n: votes(m[0], x) == COUNTS[k] and m[0].members == COUNTS[n],
+    ),
+    (
+        r"Node (\d) (?:times out|hears no heartbeat)",
+        lambda m, n: role(m[0], n) == "candidate" and timer_ran_out(m, n, "election"),
+    ),
+    (
+        r"Node (\d) hears no leader",
+        lambda m, n: role(m[0], n) == "candidate" and timer_ran_out(m, n, "leader"),
+    ),
+    (
+        r"asks? for (?:the|their|)\s*votes? in term (\d)",
+        lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes.values()),
+    ),
+    (
+        r"Node (\d) still has its vote, so it says yes",
+        lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n)),
+    ),
+    (
+        r"Node (\d) has voted for itself, so it says no to node (\d)",
+        lambda m, n, to: (
+            m[0].node(int(n))["voted_for"] == int(n)
+            and any(not f["granted"] for f in in_flight(m[0], "VoteReply", n, to))
+        ),
+    ),
+    (
+        r"^(Two) votes against two",
+        lambda m, k: (
+            sorted(votes(m[0], x.node) for x in m[0].nodes.values() if x.role == "candidate")
+            == [2, 2]
+        ),
+    ),
+    (
+        r"nobody wins term (\d)",
+        lambda m, t: (
+            not m[0].acting_leaders and all(x.epoch == int(t) for x in m[0].nodes.values())
+        ),
+    ),
+    (
+        r"Node (\d) is higher than node (\d), so it answers",
+        lambda m, a, b: a > b and bool(in_flight(m[0], "Ok", a, b)),
+    ),
     (r"node (\d) is down", lambda m, n: role(m[0], n) == "down"),
     (r"^Every live node follows node (\d)", lambda m, n: m[0].agreed and m[0].leader == int(n)),
-    (r"(\d+) ms after the crash", lambda m, ms: round(m[0].now - next(
-        e["at_ns"] / 1e6 for e in m[0]._journal() if e.get("do", {}).get("action") == "crash"))
-        == int(ms)),
-]  # fmt: skip
+    (
+        r"(\d+) ms after the crash",
+        lambda m, ms: (
+            round(
+                m[0].now
+                - next(
+                    e["at_ns"] / 1e6
+                    for e in m[0]._journal()
+                    if e.get("do", {}).get("action") == "crash"
+                )
+            )
+            == int(ms)
+        ),
+    ),
+]
 
 
 @pytest.mark.parametrize("name", STORIES)

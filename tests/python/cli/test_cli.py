@@ -233,9 +233,17 @@ def test_list_names_every_protocol_and_option() -> None:
 
 def test_all_outputs_of_the_fig16_command_match_the_python_api() -> None:
     arguments = [
-        "study", "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5",
-        "--threads", "1",
-    ]  # fmt: skip
+        "study",
+        "fig16",
+        "--trials",
+        "40",
+        "--curves",
+        "150-300, 12-24",
+        "--seed",
+        "5",
+        "--threads",
+        "1",
+    ]
     result = call(*arguments, "-q", "--csv", "trials.csv", "--plot", "fig.png")
     same = fig16.run(40, 5, ["150-300", "12-24"], 1)
     assert str(same) in result.stdout
@@ -380,8 +388,11 @@ def test_a_protocols_name_never_means_a_file() -> None:
 def program(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "electionlab", *arguments],
-        capture_output=True, text=True, check=False, timeout=DEADLINE_S,
-    )  # fmt: skip
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=DEADLINE_S,
+    )
 
 
 @pytest.mark.needs("processes")
@@ -408,8 +419,9 @@ def test_failures_exit_with_1_or_2_and_print_no_traceback() -> None:
 def test_a_closed_pipe_is_no_error() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "ring", "-n", "9", "--until", "5s", "--all"],
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-    ) as process:  # fmt: skip
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    ) as process:
         assert process.stdout is not None
         assert process.stderr is not None
         process.stdout.readline()
@@ -422,10 +434,26 @@ def test_a_closed_pipe_is_no_error() -> None:
 @pytest.mark.needs("posix")
 def test_ctrl_c_keeps_the_finished_trials() -> None:
     with subprocess.Popen(
-        [sys.executable, "-m", "electionlab", "study", "fig16", "--trials", "3000000", "--curves",
-         "150-151", "--threads", "1", "--csv", "trials.csv", "--json"],
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-    ) as process:  # fmt: skip
+        [
+            sys.executable,
+            "-m",
+            "electionlab",
+            "study",
+            "fig16",
+            "--trials",
+            "3000000",
+            "--curves",
+            "150-151",
+            "--threads",
+            "1",
+            "--csv",
+            "trials.csv",
+            "--json",
+        ],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as process:
         assert process.stderr is not None
         read_until(process.stderr.fileno(), r"[1-9][\d.]*[kM]?/3\.00M")  # some trials are finished
         process.send_signal(signal.SIGINT)
@@ -454,8 +482,9 @@ def test_a_closed_pipe_does_not_turn_a_failure_into_a_pass(command: str) -> None
 def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "raft", "--loss", "1", "--plot", "p.png"],
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-    ) as process:  # fmt: skip
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    ) as process:
         assert process.stdout is not None
         process.stdout.close()
         process.stdout = None
@@ -469,8 +498,10 @@ def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
 def test_the_plot_and_the_trace_cannot_be_saved_to_the_same_file() -> None:
     result = subprocess.run(
         [sys.executable, "-m", "electionlab", "run", "raft", "--plot", "a.png", "--trace", "a.png"],
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert result.returncode == 2
     assert result.stderr == "error: --trace 'a.png': must differ from the --plot file\n"
     assert not Path("a.png").exists()

@@ -153,7 +153,7 @@ def test_each_protocol_elects_and_fails_over(name: str) -> None:
         assert len(lines) == 1 + PROTOCOLS[name].about["fails_over"]
         nodes, took_ms, messages = zip(
             *(re.findall(r"[\d.]+", line) for line in lines), strict=True
-        )  # fmt: skip
+        )
         if PROTOCOLS[name].about["fails_over"]:
             assert nodes[0] != nodes[1], (name, seed, lines)
             # The failover takes at least the timeout, minus the age of the last heartbeat.

@@ -240,8 +240,11 @@ def test_a_timer_can_be_fired_manually() -> None:
     cluster.run(max_events=3)
     event = cluster.fire(2, "election")
     assert (event.kind, event.node, event.timer, event.role) == (
-        "timer", 2, "election", "candidate",
-    )  # fmt: skip
+        "timer",
+        2,
+        "election",
+        "candidate",
+    )
     timer = next(p for p in cluster.pending if p.kind == "timer" and p.node == 3)
     assert cluster.fire(timer).node == 3
     timer = next(p for p in cluster.pending if p.kind == "timer" and p.node == 1)

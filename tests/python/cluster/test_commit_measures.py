@@ -14,8 +14,11 @@ AN_HOUR_MS = 3_600_000
 WITH_LOG = [el.RaftLog, el.MultiPaxos, el.Viewstamped, el.Zab]
 DEAD_DISK = el.experiments.schedule(
     [(100, el.actions.set_disk("leader", AN_HOUR_MS))],
-    measure_from=0, leader=1, until="committed", horizon_ms=5000,
-)  # fmt: skip
+    measure_from=0,
+    leader=1,
+    until="committed",
+    horizon_ms=5000,
+)
 
 
 def led_by_1(protocol: Any, **arguments: Any) -> el.Cluster:

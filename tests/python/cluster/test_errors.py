@@ -416,12 +416,15 @@ def test_delays_follow_their_distributions() -> None:
 
 def test_numpy_numbers_are_accepted() -> None:
     cluster = el.Cluster(
-        el.Raft(np.int16(5), election_timeout_ms=np.array([150, 300]),
-                heartbeat_interval_ms=np.float32(50)),
+        el.Raft(
+            np.int16(5),
+            election_timeout_ms=np.array([150, 300]),
+            heartbeat_interval_ms=np.float32(50),
+        ),
         network=el.Network(loss_probability=np.float64(0.1)),
         initial_leader=np.uint8(2),
         seed=np.int64(4),
-    )  # fmt: skip
+    )
     twin = el.Cluster(
         el.Raft(5), network=el.Network(loss_probability=0.1), initial_leader=2, seed=4
     )

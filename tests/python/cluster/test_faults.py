@@ -354,8 +354,9 @@ def test_every_kind_of_condition_triggers() -> None:
     )
     cluster.run_for(400)
     first = rows(cluster.trace, kind="action")[0]
-    assert first["node"] == next(r["node"] for r in rows(cluster.trace, kind="view",
-                                                         role="candidate"))  # fmt: skip
+    assert first["node"] == next(
+        r["node"] for r in rows(cluster.trace, kind="view", role="candidate")
+    )
     second = el.Cluster(el.Raft(3), seed=1)
     second.when(el.actions.pause("leader"), message="Heartbeat", occurrence=5)
     second.run(lambda c: took(c, "pause") == 1, max_events=10_000)
@@ -386,9 +387,14 @@ def test_random_faults_are_injected_and_repaired(kind: str) -> None:
     def run(seed: int, plan_seed: int | None = None) -> el.Cluster:
         cluster = el.Cluster(el.Raft(5), seed=seed)
         cluster.at_random(
-            action(), every_ms=100, repair_after_ms=(20, 40), from_ms=500, until_ms=3000,
-            keep_up=3, seed=plan_seed,
-        )  # fmt: skip
+            action(),
+            every_ms=100,
+            repair_after_ms=(20, 40),
+            from_ms=500,
+            until_ms=3000,
+            keep_up=3,
+            seed=plan_seed,
+        )
         cluster.run_for(4000)
         return cluster
 

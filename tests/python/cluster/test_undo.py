@@ -141,10 +141,19 @@ class Program:
     def any(self) -> None:
         self.rng.choice(
             [
-                self.step, self.step, self.run, self.act, self.act, self.undo, self.step_and_undo,
-                self.seek, self.peek, self.fork, self.replay,
+                self.step,
+                self.step,
+                self.run,
+                self.act,
+                self.act,
+                self.undo,
+                self.step_and_undo,
+                self.seek,
+                self.peek,
+                self.fork,
+                self.replay,
             ]
-        )()  # fmt: skip
+        )()
 
 
 @pytest.mark.slow
@@ -164,13 +173,38 @@ def test_random_programs_keep_the_history_consistent() -> None:
         for name, count in {**report, **took}.items():
             done[name] = done.get(name, 0) + count
     kinds = [
-        "crash", "restart", "pause", "resume", "partition", "cut", "heal", "set_link",
-        "set_clock", "slow", "set_disk", "deliver", "drop", "duplicate", "delay", "fire", "at",
-        "when", "at_random", "messages_lost", "messages_duplicated", "messages_held_up",
+        "crash",
+        "restart",
+        "pause",
+        "resume",
+        "partition",
+        "cut",
+        "heal",
+        "set_link",
+        "set_clock",
+        "slow",
+        "set_disk",
+        "deliver",
+        "drop",
+        "duplicate",
+        "delay",
+        "fire",
+        "at",
+        "when",
+        "at_random",
+        "messages_lost",
+        "messages_duplicated",
+        "messages_held_up",
         "messages_overtaken",
-        "messages_cut", "messages_to_down_nodes", "messages_unsent", "writes_lost", "disks_lost",
-        "events_held_by_pause", "events_held_by_load", "timers_on_drifting_clocks",
-    ]  # fmt: skip
+        "messages_cut",
+        "messages_to_down_nodes",
+        "messages_unsent",
+        "writes_lost",
+        "disks_lost",
+        "events_held_by_pause",
+        "events_held_by_load",
+        "timers_on_drifting_clocks",
+    ]
     assert [kind for kind in kinds if not done.get(kind)] == []
 
 

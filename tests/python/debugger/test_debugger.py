@@ -54,8 +54,13 @@ def test_manual_actions_are_in_the_trace_and_replay() -> None:
     leader = s.cluster.leader
     message = next(p for p in s.cluster.pending if p.kind == "message")
     ask(s, "act", actions=[{"action": "drop", "message": message.message}])
-    ask(s, "act", actions=[{"action": "partition", "groups": [[leader], [
-        n for n in range(1, 6) if n != leader]]}])  # fmt: skip
+    ask(
+        s,
+        "act",
+        actions=[
+            {"action": "partition", "groups": [[leader], [n for n in range(1, 6) if n != leader]]}
+        ],
+    )
     ask(s, "run_to", what="leader")
     assert s.cluster.leader != leader
     done = [e["do"]["action"] for e in s.cluster._journal() if "do" in e]
@@ -282,8 +287,9 @@ def test_a_refused_request_changes_nothing(request_: dict[str, Any], says: str) 
 def test_a_batch_of_actions_is_atomic() -> None:
     s = session()
     s.cluster.run(max_events=6)
-    reply = s.answer({"do": "act", "actions": [{"action": "crash", "node": 1},
-                                               {"action": "crash", "node": 9}]})  # fmt: skip
+    reply = s.answer(
+        {"do": "act", "actions": [{"action": "crash", "node": 1}, {"action": "crash", "node": 9}]}
+    )
     assert "error" in reply
     assert s.cluster.event_count == 6
     assert s.cluster._journal() == []

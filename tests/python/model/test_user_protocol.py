@@ -114,8 +114,10 @@ def test_a_restart_with_a_lost_disk_resets_a_python_protocols_disk() -> None:
     assert cluster.node(1).memory is None
     cluster.restart(1, lose_disk=True)
     assert cluster.node(1).disk == {
-        "current_term": 0, "voted_for": 0, "last_log": {"term": 0, "index": 0},
-    }  # fmt: skip
+        "current_term": 0,
+        "voted_for": 0,
+        "last_log": {"term": 0, "index": 0},
+    }
     assert cluster.run_until_leader(agreed=True)
 
 
@@ -135,8 +137,13 @@ def test_seek_fork_and_replay_work_for_a_python_protocol(make: Any, tmp_path: Pa
         cluster.seek(event)
         assert whole_state(cluster) == states[event]
     cluster.seek(len(states) - 1)
-    for other in (cluster.fork(), copy.copy(cluster), copy.deepcopy(cluster),
-                  cluster.trace.replay(), pickle.loads(pickle.dumps(cluster))):  # fmt: skip
+    for other in (
+        cluster.fork(),
+        copy.copy(cluster),
+        copy.deepcopy(cluster),
+        cluster.trace.replay(),
+        pickle.loads(pickle.dumps(cluster)),
+    ):
         assert whole_state(other) == states[-1]
         other.run(max_events=20)
         assert whole_state(cluster) == states[-1]
@@ -261,8 +268,11 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     cluster = el.Cluster(Watching(4), seed=3)
     cluster.run(105)
     assert list(cluster.node(1).timers_due_ms) == [
-        "beat", "suspect about 2", "suspect about 3", "suspect about 4",
-    ]  # fmt: skip
+        "beat",
+        "suspect about 2",
+        "suspect about 3",
+        "suspect about 4",
+    ]
     watched = {(p.node, p.peer) for p in cluster.pending if p.timer == "suspect"}
     assert len(watched) == 12
     cluster.crash(1)
@@ -444,8 +454,9 @@ def test_paused_leaders_stale_write_is_refused_with_tokens() -> None:
     assert cluster.node(5)["stale"] == 0
     assert cluster.node(5)["refused"] >= 1
     assert cluster.node(5)["written"] > 5
-    tokens = [row["fields"]["token"] for row in rows(cluster.trace, kind="send",
-                                                     message_kind="Written")]  # fmt: skip
+    tokens = [
+        row["fields"]["token"] for row in rows(cluster.trace, kind="send", message_kind="Written")
+    ]
     assert tokens == sorted(tokens)
     assert "its lease is over: it steps down" in str(cluster.trace)
 
@@ -851,8 +862,10 @@ def test_states_and_messages_are_copies() -> None:
     cluster.run()
     assert [n["seen"] for n in cluster.nodes.values()] == [[1], [2], [3]]
     assert cluster.node(1).memory == {
-        "seen": [1], "best": {"x": {1, 2, 3}}, "much": (1.5, 2.0),
-    }  # fmt: skip
+        "seen": [1],
+        "best": {"x": {1, 2, 3}},
+        "much": (1.5, 2.0),
+    }
     cluster.node(1).memory["seen"].append(5)
     assert cluster.node(1)["seen"] == [1]
     [first, _] = rows(cluster.trace, kind="send")
@@ -876,11 +889,13 @@ class Remembering(el.UserProtocol):
         if depth == 0:
             return self.rng.choice([None, True, 3, 0.5, "text", set(numbers), frozenset(numbers)])
         twice = self.value(depth - 1)
-        return self.rng.choice([
-            {"a": twice, 2: [twice, self.value(depth - 1)], (1, "b"): {}},
-            (twice, twice, 7),
-            Memory(numbers, {"x": set(numbers)}, twice),
-        ])  # fmt: skip
+        return self.rng.choice(
+            [
+                {"a": twice, 2: [twice, self.value(depth - 1)], (1, "b"): {}},
+                (twice, twice, 7),
+                Memory(numbers, {"x": set(numbers)}, twice),
+            ]
+        )
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.memory = self.left = self.value(3)
@@ -959,8 +974,12 @@ def test_messages_are_formatted_like_built_in_ones() -> None:
     assert f"node 1 sends {full} to node 2" in reported
     [_, row] = rows(cluster.trace, kind="send")
     assert row["fields"] == {
-        "term": 3, "ids": [1, 2], "last": {"term": 1}, "text": "{}", "none": None,
-    }  # fmt: skip
+        "term": 3,
+        "ids": [1, 2],
+        "last": {"term": 1},
+        "text": "{}",
+        "none": None,
+    }
 
 
 def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:

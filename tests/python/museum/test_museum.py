@@ -158,10 +158,19 @@ def test_a_lasso_prints_its_cycle_once() -> None:
         return len(leaders) == 1 and None not in leaders
 
     exhibit = museum.Exhibit(
-        name="lost", title="Lost", group="B", story="A lost message ends it.", sources=("none",),
-        flag="losses", broken=el.LeLann(3), repaired=el.LeLann(3), breaks=agreed, eventually=True,
-        faults=el.checker.Budget(losses=1), length=(7, 0),
-    )  # fmt: skip
+        name="lost",
+        title="Lost",
+        group="B",
+        story="A lost message ends it.",
+        sources=("none",),
+        flag="losses",
+        broken=el.LeLann(3),
+        repaired=el.LeLann(3),
+        breaks=agreed,
+        eventually=True,
+        faults=el.checker.Budget(losses=1),
+        length=(7, 0),
+    )
     result = exhibit.run()
     assert length_of(result.broken) == exhibit.length
     assert len(result.run) == 7

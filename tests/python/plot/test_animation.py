@@ -71,9 +71,10 @@ def test_nodes_show_their_state_at_every_moment(trace: el.Trace) -> None:
         at_ms = trace.end_ms * percent / 100
         truth = {(s.node, s.role) for s in spans if s.start_ms <= at_ms < s.end_ms}
         seen = {
-            (node, role) for node, role, group in shown
+            (node, role)
+            for node, role, group in shown
             if opacity(rules[name_of(group)], percent) == 1
-        }  # fmt: skip
+        }
         assert seen == truth, percent
     still = {(node, role) for node, role, group in shown if "opacity:1" in group.get("style", "")}
     assert still == {(s.node, s.role) for s in spans if s.end_ms == trace.end_ms}

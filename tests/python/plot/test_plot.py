@@ -357,9 +357,7 @@ def test_late_messages_are_dashed() -> None:
     cluster.run(900.0)
     held_up = cluster.fault_report["messages_held_up"]
     ax = plot.plot_space_time(cluster.trace)
-    dashed = [
-        c for c in artists(ax, "message-lines") if c.get_linestyles()[0][1] is not None
-    ]  # fmt: skip
+    dashed = [c for c in artists(ax, "message-lines") if c.get_linestyles()[0][1] is not None]
     transits = cluster.trace.to_frame().eval("time_ms - sent_ms").dropna()
     assert sum(len(c.get_paths()) for c in dashed) == (transits > 20.0).sum() > 0
     assert (transits > 20.0).sum() <= held_up  # the usual delay is 5 to 10 ms
@@ -773,8 +771,14 @@ def test_services_of_one_kind_are_numbered() -> None:
 
     ax = el.Cluster(Many(1), seed=1).trace.plot()
     shown = [label.get_text() for label in ax.get_yticklabels()]
-    assert shown == ["node 1", "store 1", "store 2", "log", "long name of\na kind 1",
-                     "long name of\na kind 2"]  # fmt: skip
+    assert shown == [
+        "node 1",
+        "store 1",
+        "store 2",
+        "log",
+        "long name of\na kind 1",
+        "long name of\na kind 2",
+    ]
     render(ax)
 
 

@@ -86,8 +86,10 @@ def test_paxos_shows_ballots_as_round_and_node() -> None:
     assert cluster.run(lambda c: c.shown_values(20).get("promises") == "1 of 2", max_events=100)
     cluster.run_for(300)
     assert cluster.shown_values(10) == {
-        "promised": "1.20", "accepted": "20 in 1.20", "chosen": "20",
-    }  # fmt: skip
+        "promised": "1.20",
+        "accepted": "20 in 1.20",
+        "chosen": "20",
+    }
     assert snapshot(cluster)["nodes"]["1"]["epoch_text"] == "1.20"
     assert cluster.trace.epoch_text(cluster.node(10).epoch) == "1.20"
 

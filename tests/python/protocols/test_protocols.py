@@ -149,9 +149,22 @@ def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
     cluster = run_with_every_fault(name)
     report = cluster.fault_report
     wanted = {
-        "crash", "restart", "pause", "resume", "partition", "heal", "cut", "set_link",
-        "set_clock", "slow", "set_disk", "duplicate", "delay", "deliver", "drop",
-    }  # fmt: skip
+        "crash",
+        "restart",
+        "pause",
+        "resume",
+        "partition",
+        "heal",
+        "cut",
+        "set_link",
+        "set_clock",
+        "slow",
+        "set_disk",
+        "duplicate",
+        "delay",
+        "deliver",
+        "drop",
+    }
     wanted |= set() if name in WITHOUT_TIMERS else {"fire"}
     assert wanted <= {kind for kind, count in report["actions"].items() if count["effective"]}
 

@@ -132,10 +132,15 @@ def test_drift_breaks_a_lease_and_late_messages_break_bully() -> None:
 
     assert both("lease", "partition") == 0
     assert both("lease", "drift") > 0.3
-    late = {"late": lambda seed: {
-        "actions": [a for a in FAULTS["late"].during(FaultContext(T, 60 * T, 5, 5, seed))["actions"]
-                    if a.get("do", {}).get("action") not in ("partition", "heal")]
-    }}  # fmt: skip
+    late = {
+        "late": lambda seed: {
+            "actions": [
+                a
+                for a in FAULTS["late"].during(FaultContext(T, 60 * T, 5, 5, seed))["actions"]
+                if a.get("do", {}).get("action") not in ("partition", "heal")
+            ]
+        }
+    }
     found = requirements(comparable("bully", 5, T), late, runs=20, seconds=300, patience_s=1)
     assert found.to_frame().set_index("measure").value["runs_with_two_leaders_at_once"] > 0.5
 
@@ -153,8 +158,9 @@ def test_kubernetes_with_the_comparisons_timeouts_is_stable_despite_late_message
         tail = el.delays.hyperexponential(3, 2 * T, 0.03, min_ms=5)
         return {"network": el.Network(one_way_delay_ms=tail)}
 
-    found = requirements(comparable("kubernetes_lease"), {"late": late}, runs=20, seconds=300,
-                         patience_s=1)  # fmt: skip
+    found = requirements(
+        comparable("kubernetes_lease"), {"late": late}, runs=20, seconds=300, patience_s=1
+    )
     value = found.to_frame().set_index("measure").value
     assert value["time_with_two_leaders"] == 0
     assert value["leader_changes_per_h"] < 10
@@ -580,8 +586,7 @@ def run(*arguments: str) -> str:
 
 @pytest.mark.slow
 def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
-    few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1",
-           "-q"]  # fmt: skip
+    few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1", "-q"]
     csv, picture = tmp_path / "figures.csv", tmp_path / "picture.png"
     printed = run(*few, "--csv", str(csv), "--plot", str(picture))
     heading = printed.splitlines()[0]
@@ -618,8 +623,15 @@ def test_the_compare_command_prints_the_requirements_report() -> None:
         "5",
     )
     assert "Bully(nodes=3), 4 runs each, from seed 1" in printed
-    for requirement in ("uniqueness", "liveness", "fault tolerance", "performance", "stability",
-                        "agreement", "fairness"):  # fmt: skip
+    for requirement in (
+        "uniqueness",
+        "liveness",
+        "fault tolerance",
+        "performance",
+        "stability",
+        "agreement",
+        "fairness",
+    ):
         assert requirement in printed
     document = json.loads(
         run(

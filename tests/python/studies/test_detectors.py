@@ -181,8 +181,11 @@ def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
 def curve() -> el.studies.DetectorCurve:
     return el.studies.detector_curve(
         {"fixed": [60, 100, 150, 600], "nfd_s": [40, 100, 600], "phi": [1, 2, 30]},
-        trials=40, observe_ms=10_000, seed=3, threads=2,
-    )  # fmt: skip
+        trials=40,
+        observe_ms=10_000,
+        seed=3,
+        threads=2,
+    )
 
 
 def test_the_detector_curve_does_not_depend_on_the_number_of_threads(
@@ -273,9 +276,13 @@ def test_detector_curve_names_a_bad_argument(arguments: dict[str, object], messa
 
 def test_the_engine_refuses_unknown_nodes() -> None:
     given = {
-        "warm_up_ms": 0, "observe_ms": 1, "crash_after_ms": 0, "horizon_ms": 1, "seed": 1,
+        "warm_up_ms": 0,
+        "observe_ms": 1,
+        "crash_after_ms": 0,
+        "horizon_ms": 1,
+        "seed": 1,
         "trials": 1,
-    }  # fmt: skip
+    }
     for name in ("watched", "watcher"):
         with pytest.raises(ValueError, match=f"{name}=3: must be a node, from 1 to 2"):
             _core.watch_detector("heartbeat_election", 2, {}, {}, **given, **{name: 3})
@@ -286,10 +293,19 @@ def test_the_engine_refuses_unknown_nodes() -> None:
 @pytest.mark.parametrize("protocol", ["swim", "omega", "bully"])
 def test_failure_detection_can_be_measured_in_other_protocols(protocol: str) -> None:
     table = _core.watch_detector(
-        protocol, 3, {}, {"initial_leader": 3} if protocol == "bully" else {}, watched=3 if
-        protocol == "bully" else 1, watcher=2, warm_up_ms=1000.0, observe_ms=2000.0,
-        crash_after_ms=(0.0, 200.0), horizon_ms=5000.0, seed=1, trials=5,
-    )  # fmt: skip
+        protocol,
+        3,
+        {},
+        {"initial_leader": 3} if protocol == "bully" else {},
+        watched=3 if protocol == "bully" else 1,
+        watcher=2,
+        warm_up_ms=1000.0,
+        observe_ms=2000.0,
+        crash_after_ms=(0.0, 200.0),
+        horizon_ms=5000.0,
+        seed=1,
+        trials=5,
+    )
     assert table["mistakes"].tolist() == [0] * 5
     assert table["suspected_ms"].tolist() == [0.0] * 5
     assert np.all((table["detection_ms"] > 0) & (table["detection_ms"] < 2000))
@@ -308,8 +324,12 @@ def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) ->
     assert legend is not None
     texts = [text.get_text() for text in legend.get_texts()]
     assert [text.split("\n")[0] for text in texts] == [
-        "fixed timeout", "NFD-S", "phi accrual", "NFD-S, closed form", "no mistake seen:",
-    ]  # fmt: skip
+        "fixed timeout",
+        "NFD-S",
+        "phi accrual",
+        "NFD-S, closed form",
+        "no mistake seen:",
+    ]
     # The plotted points match the frame.
     line = curve.figures[curve.figures["detector"] == "nfd_s"].iloc[0]
     drawn = np.concatenate([np.asarray(one.get_xydata()) for one in ax.get_lines()])
@@ -372,8 +392,10 @@ def test_the_detectors_command_prints_its_results_and_refuses_bad_options(
     assert Path("d.png").read_bytes().startswith(b"\x89PNG")
     lines = list(csv.DictReader(Path("d.csv").read_text(encoding="utf-8").splitlines()))
     assert [(line["detector"], float(line["value"])) for line in lines] == [
-        ("fixed", 100.0), ("fixed", 200.0), ("phi", 2.0),
-    ]  # fmt: skip
+        ("fixed", 100.0),
+        ("fixed", 200.0),
+        ("phi", 2.0),
+    ]
     document = json.loads(run.invoke(app, [*base, "--json"]).stdout)
     assert document["seed"] == 1
     assert [p["mistakes"] for p in document["points"]] == [int(line["mistakes"]) for line in lines]

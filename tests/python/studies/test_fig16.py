@@ -60,8 +60,11 @@ def test_ks_distance_matches_a_hand_calculation() -> None:
     assert fig16.ks_distance([11, 20, 30, 40], quantiles) == 0.25  # F(10) = 0 instead of 0.25
     assert fig16.ks_distance([10, 20, math.nan, math.nan], quantiles) == 0.25  # F(30) = 0.5
     assert fig16.ks_distance([math.nan], quantiles) == 0.75
-    for values, known, said in [([], quantiles, "values"), ([[1.0]], quantiles, "values"),
-                                ([1.0], {}, "quantiles")]:  # fmt: skip
+    for values, known, said in [
+        ([], quantiles, "values"),
+        ([[1.0]], quantiles, "values"),
+        ([1.0], {}, "quantiles"),
+    ]:
         with pytest.raises(ValueError, match=said):
             fig16.ks_distance(values, known)
 
@@ -214,10 +217,14 @@ def test_plot_draws_both_panels(fitted: fig16.Fig16) -> None:
         assert len(ax.lines) == 2 * len(curves)  # a simulated line and published marks
         assert "ms" in ax.get_xlabel()
     colours = {
-        curve: [ax.lines[2 * i].get_color() for ax, cs in ((top, fig16.TOP), (bottom, fig16.BOTTOM))
-                for i, c in enumerate(cs) if c == curve]
+        curve: [
+            ax.lines[2 * i].get_color()
+            for ax, cs in ((top, fig16.TOP), (bottom, fig16.BOTTOM))
+            for i, c in enumerate(cs)
+            if c == curve
+        ]
         for curve in ("150-300",)
-    }  # fmt: skip
+    }
     assert colours["150-300"][0] == colours["150-300"][1]
     plt.close(top.figure)
     figure, ax = plt.subplots()

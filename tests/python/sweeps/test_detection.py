@@ -11,9 +11,13 @@ import electionlab as el
 
 def detection_ms(protocol: Any) -> Any:
     return el.sweep(
-        protocol, experiment=el.experiments.leader_crash(), trials=200, seed=1,
-        network=el.Network(one_way_delay_ms=50), common_random_numbers=True,
-    ).column("detection_ms")  # fmt: skip
+        protocol,
+        experiment=el.experiments.leader_crash(),
+        trials=200,
+        seed=1,
+        network=el.Network(one_way_delay_ms=50),
+        common_random_numbers=True,
+    ).column("detection_ms")
 
 
 @pytest.mark.parametrize("kind", [el.Raft, el.RaftLog])

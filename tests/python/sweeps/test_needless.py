@@ -120,9 +120,10 @@ def test_advise_and_needless_elections_agree_on_pauses() -> None:
     lengths = el.delays.lognormal(1000, 0.7)
     row = el.advise("zookeeper", settings=[{}], pause_ms=lengths, pauses_per_hour=1).rows[0]
     rate = needless_elections(
-        el.presets["zookeeper"].make(3), el.Network(one_way_delay_ms=0.5),
+        el.presets["zookeeper"].make(3),
+        el.Network(one_way_delay_ms=0.5),
         faults=[at_random(pause("leader"), every_ms=3_600_000, repair_after_ms=lengths)],
-    )  # fmt: skip
+    )
     assert rate.value == pytest.approx(row.needless_per_month.value, rel=0.25)
 
 

@@ -85,8 +85,11 @@ def test_measured_curves_match_the_closed_forms(result: el.sweeps.Sweep) -> None
         watched = el.sweep(
             el.HeartbeatElection(nodes=2, detector=detector),
             {"heartbeat_interval_ms": [30, 50]},
-            experiment=crash, network=five, trials=500, seed=1,
-        )  # fmt: skip
+            experiment=crash,
+            network=five,
+            trials=500,
+            seed=1,
+        )
         agrees(watched, detector, "detection_ms", "mean")
 
 
@@ -127,9 +130,11 @@ def test_ranges_are_plotted_as_categories(result: el.sweeps.Sweep) -> None:
 
 def test_trials_of_pooled_points_are_combined() -> None:
     orders = el.sweep(
-        el.ChangRoberts(nodes=4), {"nodes": [4, 8], "shuffle": range(1, 201)},
-        experiment=el.experiments.cold_start(), trials=1,
-    )  # fmt: skip
+        el.ChangRoberts(nodes=4),
+        {"nodes": [4, 8], "shuffle": range(1, 201)},
+        experiment=el.experiments.cold_start(),
+        trials=1,
+    )
     ax = orders.plot_lines("nodes", "messages", "mean", formula="chang_roberts", pool=["shuffle"])
     means = ax.containers[0].lines[0].get_ydata()
     by_hand = [orders.at(nodes=n).column("messages").mean() for n in (4, 8)]
@@ -153,9 +158,12 @@ def test_the_heat_map_has_a_cell_for_every_pair_of_values(result: el.sweeps.Swee
     texts = [text.get_text() for text in ax.texts]
     assert sum("[" in text for text in texts) == 6
     more = result + el.sweep(
-        el.Raft(nodes=5), [{"nodes": 4, "election_timeout_ms": (150, 250)}],
-        network=CONSTANT, trials=3, seed=3,
-    )  # fmt: skip
+        el.Raft(nodes=5),
+        [{"nodes": 4, "election_timeout_ms": (150, 250)}],
+        network=CONSTANT,
+        trials=3,
+        seed=3,
+    )
     cells = more.plot_heatmap("nodes", "election_timeout_ms", "agreed_ms").images[0].get_array()
     assert np.isnan(np.asarray(cells)).sum() == 12 - 7
 

@@ -168,9 +168,11 @@ def test_every_plot_copes_with_awkward_data(columns: Any, size: Any) -> None:
 
 def test_a_total_that_the_horizon_cut_off_is_not_drawn_as_a_value() -> None:
     result = el.sweep(
-        el.Raft(5, election_timeout_ms=150), network=el.Network(one_way_delay_ms=7), trials=5,
+        el.Raft(5, election_timeout_ms=150),
+        network=el.Network(one_way_delay_ms=7),
+        trials=5,
         experiment=el.experiments.leader_crash(horizon_ms=1000),
-    )  # fmt: skip
+    )
     ax = result.plot_ecdf("no_leader_ms", ax=axes())
     x, y = marked(ax, "ecdf-0")[0].get_data()
     assert (x[-1], y.max()) == (pytest.approx(1000), 0)
@@ -326,20 +328,26 @@ def test_protocols_and_networks_are_named_by_what_sets_them_apart() -> None:
     protocols = [el.Raft(3), el.Raft(3, pre_vote=True), el.MultiPaxos(3)]
     result = el.sweep(el.Raft(3), {"protocol": protocols}, trials=2)
     assert words(result.plot_ecdf("agreed_ms", ax=axes())) == [
-        "Raft", "Raft, pre vote", "MultiPaxos",
-    ]  # fmt: skip
+        "Raft",
+        "Raft, pre vote",
+        "MultiPaxos",
+    ]
     networks = [el.Network(loss_probability=0.1, one_way_delay_ms=delay) for delay in (1, (2, 3))]
     result = el.sweep(el.Raft(3), {"network": networks}, trials=2)
     assert words(result.plot_ecdf("agreed_ms", ax=axes())) == [
-        "one-way delay 1 ms", "one-way delay 2-3 ms",
-    ]  # fmt: skip
+        "one-way delay 1 ms",
+        "one-way delay 2-3 ms",
+    ]
 
 
 def test_the_caption_names_the_experiment_the_delay_and_the_fixed_values() -> None:
     result = el.sweep(
-        el.Raft(3), {"heartbeat_interval_ms": [20, 37]}, experiment=el.experiments.pause(),
-        network=el.Network(one_way_delay_ms=13), trials=2,
-    )  # fmt: skip
+        el.Raft(3),
+        {"heartbeat_interval_ms": [20, 37]},
+        experiment=el.experiments.pause(),
+        network=el.Network(one_way_delay_ms=13),
+        trials=2,
+    )
     ax = result.at(heartbeat_interval_ms=37).plot_ecdf("agreed_ms", ax=axes())
     for fact in ("Raft", "pause", "13 ms", "37 ms"):
         assert fact in marked(ax, "caption")[0].get_text()
@@ -348,8 +356,9 @@ def test_the_caption_names_the_experiment_the_delay_and_the_fixed_values() -> No
 def test_a_parameter_of_a_function_gets_a_unit_only_if_the_settings_show_it() -> None:
     result = el.sweep(
         lambda low, width, factor: el.Raft(3, election_timeout_ms=(low, low + width * factor)),
-        {"low": [150, 200], "width": [150, 60], "factor": [1, 2]}, trials=2,
-    )  # fmt: skip
+        {"low": [150, 200], "width": [150, 60], "factor": [1, 2]},
+        trials=2,
+    )
     ax = result.at(factor=1).plot_heatmap("low", "width", "agreed_ms", ax=axes())
     assert ax.get_xlabel() == "election timeout: low (ms)"
     assert ax.get_ylabel() == "election timeout: width (ms)"

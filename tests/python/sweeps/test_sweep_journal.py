@@ -69,8 +69,12 @@ def ends_of_records(path: Path) -> list[int]:
 def trials_in(path: Path) -> list[tuple[str, int]]:
     """Every trial of every chunk of a journal, as (point's id, number)."""
     found = []
-    about = {"version": el.__version__, "seed": 4, "common_random_numbers": False,
-             "measures": ["agreed_ms", "messages"]}  # fmt: skip
+    about = {
+        "version": el.__version__,
+        "seed": 4,
+        "common_random_numbers": False,
+        "measures": ["agreed_ms", "messages"],
+    }
     log = Journal(path, about, resume=True)
     for point, first, count, columns in log.chunks():
         assert {len(column) for column in columns.values()} == {count}
@@ -233,8 +237,12 @@ def test_a_damaged_journal_or_one_of_another_sweep_is_refused(journal: Path) -> 
 
 @pytest.mark.needs("processes")
 def test_journal_in_use_is_refused(journal: Path) -> None:
-    about = {"version": el.__version__, "seed": 4, "common_random_numbers": False,
-             "measures": ["agreed_ms", "messages"]}  # fmt: skip
+    about = {
+        "version": el.__version__,
+        "seed": 4,
+        "common_random_numbers": False,
+        "measures": ["agreed_ms", "messages"],
+    }
     log = Journal(journal, about, resume=True)
     with pytest.raises(JournalError, match="is in use by another process"):
         run(save=journal, resume=True)

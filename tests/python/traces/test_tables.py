@@ -119,10 +119,12 @@ def test_every_protocol_has_tables_of_messages_and_leaders(name: str) -> None:
         el.actions.pause("leader", resume_after_ms=300),
     ]
     cluster = el.Cluster(
-        el.protocols.PROTOCOLS[name](4), seed=1, machine=el.Machine(write_delay_ms=(1, 3)),
+        el.protocols.PROTOCOLS[name](4),
+        seed=1,
+        machine=el.Machine(write_delay_ms=(1, 3)),
         network=el.Network(loss_probability=0.05),
         actions=[el.actions.at_random(fault, every_ms=1000) for fault in faults],
-    )  # fmt: skip
+    )
     cluster.run(max_events=1500)
     assert len(cluster.trace.messages()) == cluster.metrics["messages"]["sent"]
     assert len(cluster.trace.leaders()) == cluster.metrics["leaderships"]
@@ -157,10 +159,12 @@ def test_the_votes_are_those_on_the_nodes_disks(
 ) -> None:
     made = protocol(nodes, pre_vote=pre_vote, election_timeout_ms=(150, 165))
     cluster = el.Cluster(
-        made, seed=2, initial_leader=made.labels[0] if warm else None,
+        made,
+        seed=2,
+        initial_leader=made.labels[0] if warm else None,
         network=el.Network(loss_probability=0.2, duplicate_probability=0.3),
         actions=[el.actions.at(300, el.actions.crash(made.labels[0], restart_after_ms=300))],
-    )  # fmt: skip
+    )
     stored = set()
     while cluster.now < 1000 and (event := cluster.step()):
         if event.node is not None and (node := cluster.node(event.node)).voted_for is not None:
@@ -236,9 +240,11 @@ def test_reigns_overlap_and_say_how_they_ended(nodes: Any) -> None:
     last = cluster.run_until_leader()
     reigns = cluster.trace.leaders()
     assert records(reigns, "node", "term", "ended") == [
-        (old, 1, "stepped down"), (new, 2, "paused"), (new, 2, "crashed"),
+        (old, 1, "stepped down"),
+        (new, 2, "paused"),
+        (new, 2, "crashed"),
         (last.node, last.epoch, None),
-    ]  # fmt: skip
+    ]
     assert reigns.from_ms[1] < 500 < reigns.to_ms[0]
     assert records(reigns, "to_ms")[1:] == [(600,), (700,), (None,)]
     assert list(reigns.reason.notna()) == [True, False, False, False]

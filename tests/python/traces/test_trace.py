@@ -138,15 +138,32 @@ def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
             with pytest.raises(jsonschema.ValidationError):
                 header.validate({k: v for k, v in lines[0].items() if k != entry})
         bad: list[dict[str, Any]] = [
-            {"node": None}, {"kind": "explosion"}, {"time_ns": -1}, {"step": 1.5}, {"role": "king"},
-            {"colour": "red"}, {"reason": "loss"}, {"text": ""}, {"note": "leads_term"},
-        ]  # fmt: skip
+            {"node": None},
+            {"kind": "explosion"},
+            {"time_ns": -1},
+            {"step": 1.5},
+            {"role": "king"},
+            {"colour": "red"},
+            {"reason": "loss"},
+            {"text": ""},
+            {"note": "leads_term"},
+        ]
         good = next(line for line in lines[1:] if line["kind"] == "view")
         for change in bad:
             with pytest.raises(jsonschema.ValidationError):
                 row.validate({**good, **change})
-    assert {"start", "deliver", "drop", "timer", "send", "view", "note", "action", "leader",
-            "wait"} <= kinds  # fmt: skip
+    assert {
+        "start",
+        "deliver",
+        "drop",
+        "timer",
+        "send",
+        "view",
+        "note",
+        "action",
+        "leader",
+        "wait",
+    } <= kinds
 
 
 @pytest.mark.slow
@@ -472,8 +489,28 @@ def test_added_removed_swapped_and_rewritten_rows_are_refused(tmp_path: Path) ->
 def test_random_values_anywhere_in_the_header_never_crash(tmp_path: Path) -> None:
     lines = small_file(tmp_path / "good")
     rng = random.Random(8)
-    odd: list[Any] = [None, True, -1, 0, 10**12, 2**63, 10**40, 1.5, 1e308, "", "x", "\ud800"[:0],
-                      "\0", [], [[]], {}, {"a": 1}, [1, "a"], "leader", 1e-300]  # fmt: skip
+    odd: list[Any] = [
+        None,
+        True,
+        -1,
+        0,
+        10**12,
+        2**63,
+        10**40,
+        1.5,
+        1e308,
+        "",
+        "x",
+        "\ud800"[:0],
+        "\0",
+        [],
+        [[]],
+        {},
+        {"a": 1},
+        [1, "a"],
+        "leader",
+        1e-300,
+    ]
 
     def places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
         inner: list[tuple[Any, ...]] = []
@@ -516,11 +553,24 @@ def test_columns_are_views_of_one_buffer() -> None:
         with pytest.raises(ValueError, match="WRITEABLE"):
             column.setflags(write=True)
     assert {name: column.dtype.name for name, column in first.items()} == {
-        "step": "int64", "time_ns": "int64", "kind": "uint8", "node": "uint32", "peer": "uint32",
-        "message": "int64", "message_kind": "int8", "timer": "int8", "detail": "uint8",
-        "role": "uint8", "leader": "uint32", "epoch": "int64", "other_ns": "int64",
-        "body": "int64", "text": "int32", "first": "int64", "second": "int64",
-    }  # fmt: skip
+        "step": "int64",
+        "time_ns": "int64",
+        "kind": "uint8",
+        "node": "uint32",
+        "peer": "uint32",
+        "message": "int64",
+        "message_kind": "int8",
+        "timer": "int8",
+        "detail": "uint8",
+        "role": "uint8",
+        "leader": "uint32",
+        "epoch": "int64",
+        "other_ns": "int64",
+        "body": "int64",
+        "text": "int32",
+        "first": "int64",
+        "second": "int64",
+    }
 
 
 def test_taking_a_trace_copies_no_rows() -> None:
@@ -566,9 +616,25 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     trace = busy_cluster().trace
     frame = trace.to_frame()
     assert list(frame.columns) == [
-        "step", "time_ms", "kind", "node", "peer", "message", "message_kind", "timer", "reason",
-        "action", "role", "leader", "term", "sent_ms", "due_ms", "note", "text", "epoch",
-    ]  # fmt: skip
+        "step",
+        "time_ms",
+        "kind",
+        "node",
+        "peer",
+        "message",
+        "message_kind",
+        "timer",
+        "reason",
+        "action",
+        "role",
+        "leader",
+        "term",
+        "sent_ms",
+        "due_ms",
+        "note",
+        "text",
+        "epoch",
+    ]
     empty = el.Cluster(el.Raft(3), seed=1).trace.to_frame()
     assert len(empty) == 0
     assert empty.dtypes.to_dict() == frame.dtypes.to_dict()

@@ -134,9 +134,13 @@ class Case:
         seed = whole_number("seed", seed, 0, 2**62)
         found = self.play(seed, runs)
         return CaseResult(
-            case=self, seed=seed, runs=runs, facts=found.facts, clusters=found.clusters,
+            case=self,
+            seed=seed,
+            runs=runs,
+            facts=found.facts,
+            clusters=found.clusters,
             panels=found.panels,
-        )  # fmt: skip
+        )
 
 
 def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
@@ -154,9 +158,14 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
         # "NAME.play".
         play.__qualname__ += ".play"
         return Case(
-            name=name, title=title, kind=kind, question=question, story=story, play=play,
+            name=name,
+            title=title,
+            kind=kind,
+            question=question,
+            story=story,
+            play=play,
             source=source.removeprefix("Source: "),
-        )  # fmt: skip
+        )
 
     return decorate
 

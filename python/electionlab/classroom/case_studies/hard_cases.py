@@ -15,7 +15,7 @@ from electionlab.classroom.case_studies.case import (
     findings,
     measure,
     median,
-)  # fmt: skip
+)
 from electionlab.classroom.case_studies.panels import Bars, Panel, Shares, Timeline
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network, Resource
@@ -84,22 +84,33 @@ def _play_split_brain(seed: int, runs: int) -> Findings:
     for label, (name, minority, options) in _SPLITS.items():
         clusters[label] = _split(name, seed, minority, **options)
         found = measure(
-            seed, runs, _split,
+            seed,
+            runs,
+            _split,
             lambda c: {"elected": _minority_elected(c), "two_ms": c.metrics["split_brain_ms"]},
-            name=name, minority=minority, record=False, **options,
-        )  # fmt: skip
+            name=name,
+            minority=minority,
+            record=False,
+            **options,
+        )
         facts[f"{label}_runs_where_minority_elected"] = int(found["elected"].sum())
         facts[f"{label}_two_leaders_median_ms"] = median(found["two_ms"])
     return findings(
-        facts, clusters,
+        facts,
+        clusters,
         Timeline(title="Bully: two nodes of five elect a leader of their own", cluster="bully"),
-        Timeline(title="Raft: the minority keeps running for election but never wins",
-                 cluster="raft"),
-        Timeline(title="Raft: an old leader in the minority keeps leading in its old term",
-                 cluster="raft_old_leader_in_minority"),
-        Timeline(title="Raft with CheckQuorum: the old leader steps down by itself",
-                 cluster="raft_check_quorum"),
-    )  # fmt: skip
+        Timeline(
+            title="Raft: the minority keeps running for election but never wins", cluster="raft"
+        ),
+        Timeline(
+            title="Raft: an old leader in the minority keeps leading in its old term",
+            cluster="raft_old_leader_in_minority",
+        ),
+        Timeline(
+            title="Raft with CheckQuorum: the old leader steps down by itself",
+            cluster="raft_check_quorum",
+        ),
+    )
 
 
 # --- Raft under partial connectivity --------------------------------------------------------------
@@ -135,16 +146,21 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
         facts[f"{label}_leader_changes"] = cluster.metrics["leader_changes"]
         facts[f"{label}_no_leader_ms"] = cluster.metrics["no_leader_ms"]
         facts[f"{label}_runs_with_the_leader_unseated"] = count(
-            seed, runs, _rejoining, lambda c: c.metrics["leaderships"] > 1,
-            options=options, record=False,
-        )  # fmt: skip
+            seed,
+            runs,
+            _rejoining,
+            lambda c: c.metrics["leaderships"] > 1,
+            options=options,
+            record=False,
+        )
     return findings(
-        facts, clusters,
-        Timeline(title="Node 5 rejoins with a high term and unseats the leader",
-                 cluster="plain"),
-        Timeline(title="With PreVote, node 5 keeps its term and the leader stays",
-                 cluster="pre_vote"),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(title="Node 5 rejoins with a high term and unseats the leader", cluster="plain"),
+        Timeline(
+            title="With PreVote, node 5 keeps its term and the leader stays", cluster="pre_vote"
+        ),
+    )
 
 
 _RUN_MS = 10_000.0
@@ -192,10 +208,13 @@ def _partial(
     clusters = {}
     for label, options in variants.items():
         found = measure(
-            seed, runs, _partially_connected,
+            seed,
+            runs,
+            _partially_connected,
             lambda c: {"led": c.metrics["leaderships"], "share": c.trace.acknowledged_share()},
-            options=options, **how,
-        )  # fmt: skip
+            options=options,
+            **how,
+        )
         cluster = clusters[label] = _partially_connected(seed, options=options, **how)
         facts[f"{label}_leaderships"] = cluster.metrics["leaderships"]
         facts[f"{label}_leaderships_median"] = median(found["led"])
@@ -228,11 +247,18 @@ _VARIANTS: dict[str, dict[str, Any]] = {
 """)
 def _play_deadlock(seed: int, runs: int) -> Findings:
     return _partial(
-        seed, runs, _VARIANTS,
-        {"pre_vote": "With PreVote alone, node 2 hears the leader and blocks every election",
-         "pre_vote_check_quorum": "With CheckQuorum, the leader steps down and is replaced"},
-        2_000.0, cuts=[([4], [1, 3])], leader=4, down=5,
-    )  # fmt: skip
+        seed,
+        runs,
+        _VARIANTS,
+        {
+            "pre_vote": "With PreVote alone, node 2 hears the leader and blocks every election",
+            "pre_vote_check_quorum": "With CheckQuorum, the leader steps down and is replaced",
+        },
+        2_000.0,
+        cuts=[([4], [1, 3])],
+        leader=4,
+        down=5,
+    )
 
 
 @case("""
@@ -250,11 +276,17 @@ def _play_deadlock(seed: int, runs: int) -> Findings:
 """)
 def _play_partial(seed: int, runs: int) -> Findings:
     return _partial(
-        seed, runs, _VARIANTS,
-        {"plain": "In plain Raft, leaders come and go",
-         "pre_vote_check_quorum": "PreVote and CheckQuorum: the leader stays"},
-        4_000.0, cuts=[([4], [1, 3, 5]), ([5], [1, 2, 4])], leader=3,
-    )  # fmt: skip
+        seed,
+        runs,
+        _VARIANTS,
+        {
+            "plain": "In plain Raft, leaders come and go",
+            "pre_vote_check_quorum": "PreVote and CheckQuorum: the leader stays",
+        },
+        4_000.0,
+        cuts=[([4], [1, 3, 5]), ([5], [1, 2, 4])],
+        leader=3,
+    )
 
 
 @case("""
@@ -271,11 +303,18 @@ def _play_partial(seed: int, runs: int) -> Findings:
 """)
 def _play_chained(seed: int, runs: int) -> Findings:
     return _partial(
-        seed, runs, _VARIANTS,
-        {"plain": "In the chain 2 - 1 - 3, the two ends unseat each other forever",
-         "pre_vote_check_quorum": "With PreVote, node 1 refuses and the leader stays"},
-        2_000.0, cuts=[([2], [3])], nodes=3, leader=2,
-    )  # fmt: skip
+        seed,
+        runs,
+        _VARIANTS,
+        {
+            "plain": "In the chain 2 - 1 - 3, the two ends unseat each other forever",
+            "pre_vote_check_quorum": "With PreVote, node 1 refuses and the leader stays",
+        },
+        2_000.0,
+        cuts=[([2], [3])],
+        nodes=3,
+        leader=2,
+    )
 
 
 @case("""
@@ -292,11 +331,17 @@ def _play_chained(seed: int, runs: int) -> Findings:
 """)
 def _play_quorum_loss(seed: int, runs: int) -> Findings:
     return _partial(
-        seed, runs, _VARIANTS,
-        {"pre_vote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
-         "pre_vote_check_quorum": "With CheckQuorum, node 3 steps down and node 1 takes over"},
-        2_000.0, cuts=[([2], [3, 4, 5]), ([3], [4, 5]), ([4], [5])], leader=3,
-    )  # fmt: skip
+        seed,
+        runs,
+        _VARIANTS,
+        {
+            "pre_vote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
+            "pre_vote_check_quorum": "With CheckQuorum, node 3 steps down and node 1 takes over",
+        },
+        2_000.0,
+        cuts=[([2], [3, 4, 5]), ([3], [4, 5]), ([4], [5])],
+        leader=3,
+    )
 
 
 @case("""
@@ -313,13 +358,21 @@ def _play_quorum_loss(seed: int, runs: int) -> Findings:
 def _play_constrained(seed: int, runs: int) -> Findings:
     old_log = {"logs": [[1], [1, 1], [1, 1], [1, 1], [1, 1]]}
     return _partial(
-        seed, runs,
-        {"old_log": old_log, "old_log_pre_vote_check_quorum": {**old_log, **_BOTH},
-         "equal_logs_pre_vote_check_quorum": _BOTH},
-        {"old_log_pre_vote_check_quorum": "Node 1's log is old, so no new leader is elected",
-         "equal_logs_pre_vote_check_quorum": "With equal logs node 1 is elected"},
-        2_000.0, leader=3, cuts=[([3], [1, 2, 4, 5]), ([2], [4, 5]), ([4], [5])],
-    )  # fmt: skip
+        seed,
+        runs,
+        {
+            "old_log": old_log,
+            "old_log_pre_vote_check_quorum": {**old_log, **_BOTH},
+            "equal_logs_pre_vote_check_quorum": _BOTH,
+        },
+        {
+            "old_log_pre_vote_check_quorum": "Node 1's log is old, so no new leader is elected",
+            "equal_logs_pre_vote_check_quorum": "With equal logs node 1 is elected",
+        },
+        2_000.0,
+        leader=3,
+        cuts=[([3], [1, 2, 4, 5]), ([2], [4, 5]), ([4], [5])],
+    )
 
 
 # --- a paused leader ------------------------------------------------------------------------------
@@ -327,9 +380,12 @@ def _play_constrained(seed: int, runs: int) -> Findings:
 
 def _paused_leader(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
     cluster = Cluster(
-        make_protocol(name, 3), seed=seed, initial_leader=3 if name == "bully" else 1,
-        resource=Resource(fencing=fencing, work_interval_ms=40.0, work_ms=40.0), record=record,
-    )  # fmt: skip
+        make_protocol(name, 3),
+        seed=seed,
+        initial_leader=3 if name == "bully" else 1,
+        resource=Resource(fencing=fencing, work_interval_ms=40.0, work_ms=40.0),
+        record=record,
+    )
     cluster.run(until=225.0 + 37 * seed % 80)
     cluster.pause("leader", resume_after_ms=600.0)
     cluster.run(until=1_000.0)
@@ -368,22 +424,43 @@ def _play_paused(seed: int, runs: int) -> Findings:
         facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
         facts[f"{label}_runs_with_a_stale_write"] = count(
-            seed, runs, _paused_leader, lambda c: _stale(c) > 0,
-            name=name, fencing=fencing, record=False,
-        )  # fmt: skip
+            seed,
+            runs,
+            _paused_leader,
+            lambda c: _stale(c) > 0,
+            name=name,
+            fencing=fencing,
+            record=False,
+        )
     kinds = ["TakeOver", "TakeOverReply", "Write", "WriteReply"]
     return findings(
-        facts, clusters,
-        Timeline(title="Without fencing, node 1 wakes up and its stale write is accepted",
-                 cluster="lease_none", start_ms=750.0, messages=True, kinds=kinds),
-        Timeline(title="With fencing tokens, the resource refuses the same write",
-                 cluster="lease_token", start_ms=750.0, messages=True, kinds=kinds),
-        Bars(title="Fencing stops stale writes, but Bully needs tokens from the resource",
-             quantity=f"runs with a stale write, of {runs}", values={"measured": {
-                 f"{name}, {fencing}": float(
-                     facts[f"{name}_{fencing}_runs_with_a_stale_write"])
-                 for name, fencing in _PAUSE_SETUPS}}),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="Without fencing, node 1 wakes up and its stale write is accepted",
+            cluster="lease_none",
+            start_ms=750.0,
+            messages=True,
+            kinds=kinds,
+        ),
+        Timeline(
+            title="With fencing tokens, the resource refuses the same write",
+            cluster="lease_token",
+            start_ms=750.0,
+            messages=True,
+            kinds=kinds,
+        ),
+        Bars(
+            title="Fencing stops stale writes, but Bully needs tokens from the resource",
+            quantity=f"runs with a stale write, of {runs}",
+            values={
+                "measured": {
+                    f"{name}, {fencing}": float(facts[f"{name}_{fencing}_runs_with_a_stale_write"])
+                    for name, fencing in _PAUSE_SETUPS
+                }
+            },
+        ),
+    )
 
 
 def _mid_job(name: str, seed: int) -> int:
@@ -407,14 +484,22 @@ def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
     for a drift of ``believed_ppm``.
     """
     lease = make_protocol(
-        "lease", 2,
-        {"lease_ttl_ms": 10_000.0, "renew_interval_ms": 3_000.0, "retry_interval_ms": 5.0,
-         "drift_bound_ppm": believed_ppm},
-    )  # fmt: skip
+        "lease",
+        2,
+        {
+            "lease_ttl_ms": 10_000.0,
+            "renew_interval_ms": 3_000.0,
+            "retry_interval_ms": 5.0,
+            "drift_bound_ppm": believed_ppm,
+        },
+    )
     cluster = Cluster(
-        lease, seed=seed, initial_leader=1, network=Network(one_way_delay_ms=0.5),
+        lease,
+        seed=seed,
+        initial_leader=1,
+        network=Network(one_way_delay_ms=0.5),
         machines={1: Machine(clock_drift_ppm=-ppm), 3: Machine(clock_drift_ppm=ppm)},
-    )  # fmt: skip
+    )
     cluster.run(until=3_500.0)
     cluster.cut(1, 3, both_ways=True)
     cluster.run(until=15_000.0)
@@ -444,12 +529,19 @@ def _play_drift(seed: int, runs: int) -> Findings:
         facts[f"at_most_by_the_formula_{ppm}_ppm_ms"] = round(2 * rho * 1e4 / (1 - rho**2), 3)
         facts[f"aware_{ppm}_ppm_two_holders_ms"] = knowing.metrics["split_brain_ms"]
     return findings(
-        facts, clusters,
-        Timeline(title="If the holder ignores a drift of 5 %, two nodes hold the lease",
-                 cluster="unaware_50000_ppm", start_ms=11_000.0),
-        Timeline(title="If the holder allows for the drift, it stops in time",
-                 cluster="aware_50000_ppm", start_ms=11_000.0),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="If the holder ignores a drift of 5 %, two nodes hold the lease",
+            cluster="unaware_50000_ppm",
+            start_ms=11_000.0,
+        ),
+        Timeline(
+            title="If the holder allows for the drift, it stops in time",
+            cluster="aware_50000_ppm",
+            start_ms=11_000.0,
+        ),
+    )
 
 
 # --- a herd, a duel, a lost vote ------------------------------------------------------------------
@@ -491,16 +583,30 @@ def _play_herd(seed: int, runs: int) -> Findings:
             facts[f"watch_{watch}_{nodes}_nodes_requests"] = counts["requests"]
     kinds = ["WatchEvent", "GetChildren", "Exists", "Reply"]
     return findings(
-        facts, clusters,
-        Timeline(title="If all clients watch the leader, they all wake up",
-                 cluster="leader_5_nodes", start_ms=420.0, end_ms=520.0, messages=True,
-                 kinds=kinds),
-        Timeline(title="If each client watches its predecessor, only one wakes up",
-                 cluster="predecessor_5_nodes", start_ms=420.0, end_ms=520.0, messages=True,
-                 kinds=kinds),
-        Bars(title="The herd grows with the cluster", quantity="nodes woken",
-             values={f"watch the {name}": series for name, series in woken.items()}),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="If all clients watch the leader, they all wake up",
+            cluster="leader_5_nodes",
+            start_ms=420.0,
+            end_ms=520.0,
+            messages=True,
+            kinds=kinds,
+        ),
+        Timeline(
+            title="If each client watches its predecessor, only one wakes up",
+            cluster="predecessor_5_nodes",
+            start_ms=420.0,
+            end_ms=520.0,
+            messages=True,
+            kinds=kinds,
+        ),
+        Bars(
+            title="The herd grows with the cluster",
+            quantity="nodes woken",
+            values={f"watch the {name}": series for name, series in woken.items()},
+        ),
+    )
 
 
 _DUEL_MS = 5_000.0
@@ -508,9 +614,10 @@ _DUEL_MS = 5_000.0
 
 def _duel(backoff: float | tuple[float, float], seed: int, *, record: bool = True) -> Cluster:
     paxos = make_protocol(
-        "paxos", 3,
+        "paxos",
+        3,
         {"proposers": [1, 2], "propose_after_ms": 0.0, "stagger_ms": 5.0, "backoff_ms": backoff},
-    )  # fmt: skip
+    )
     cluster = Cluster(paxos, seed=seed, network=Network(one_way_delay_ms=10.0), record=record)
     if cluster.run(until=_DUEL_MS, stop="leader"):
         # Run a little longer, so that all nodes learn the chosen value.
@@ -536,32 +643,47 @@ def _play_duel(seed: int, runs: int) -> Findings:
     for label, backoff in (("no_back_off", 0.0), ("random_back_off", (0.0, 50.0))):
         clusters[label] = _duel(backoff, seed)
         firsts = measure(
-            seed, runs, _duel, lambda c: {"ms": c.metrics["first_leader_ms"]},
-            backoff=backoff, record=False,
-        )["ms"]  # fmt: skip
+            seed,
+            runs,
+            _duel,
+            lambda c: {"ms": c.metrics["first_leader_ms"]},
+            backoff=backoff,
+            record=False,
+        )["ms"]
         times[label] = firsts.tolist()
         decided = [first for first in times[label] if not math.isnan(first)]
         facts[f"{label}_ballots"] = clusters[label].metrics["epochs_with_candidates"]
         facts[f"{label}_runs_decided"] = len(decided)
         facts[f"{label}_decided_median_ms"] = median(decided) if decided else "never"
     return findings(
-        facts, clusters,
-        Timeline(title="Without backoff, the proposers outbid each other forever",
-                 cluster="no_back_off", end_ms=150.0, messages=True),
-        Timeline(title="With a random backoff, one proposer has time to finish",
-                 cluster="random_back_off", messages=True),
-        Shares(title="Only a random backoff ends the duel", quantity="time until chosen",
-               values=times),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="Without backoff, the proposers outbid each other forever",
+            cluster="no_back_off",
+            end_ms=150.0,
+            messages=True,
+        ),
+        Timeline(
+            title="With a random backoff, one proposer has time to finish",
+            cluster="random_back_off",
+            messages=True,
+        ),
+        Shares(
+            title="Only a random backoff ends the duel", quantity="time until chosen", values=times
+        ),
+    )
 
 
 def _voter_restart(lose_disk: bool, seed: int, *, record: bool = True) -> Cluster:
     """Runs Raft with a voter that crashes right after it votes, and restarts 1 ms later."""
     again = actions.crash("trigger", restart_after_ms=1.0, lose_disk=lose_disk)
     cluster = Cluster(
-        make_protocol("raft", 3, {"election_timeout_ms": (150.0, 160.0)}), seed=seed,
-        actions=[actions.when(again, message="VoteReply")], record=record,
-    )  # fmt: skip
+        make_protocol("raft", 3, {"election_timeout_ms": (150.0, 160.0)}),
+        seed=seed,
+        actions=[actions.when(again, message="VoteReply")],
+        record=record,
+    )
     cluster.run(until=400.0)
     return cluster
 
@@ -607,9 +729,20 @@ def _play_lost_vote(seed: int, runs: int) -> Findings:
         )
     facts["example_seed"] = example_seed
     return findings(
-        facts, clusters,
-        Timeline(title="A node that loses its disk votes twice, so two nodes lead one term",
-                 cluster="disk_lost", start_ms=140.0, end_ms=230.0, messages=True),
-        Timeline(title="A node that keeps its disk refuses the second candidate",
-                 cluster="disk_kept", start_ms=140.0, end_ms=230.0, messages=True),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="A node that loses its disk votes twice, so two nodes lead one term",
+            cluster="disk_lost",
+            start_ms=140.0,
+            end_ms=230.0,
+            messages=True,
+        ),
+        Timeline(
+            title="A node that keeps its disk refuses the second candidate",
+            cluster="disk_kept",
+            start_ms=140.0,
+            end_ms=230.0,
+            messages=True,
+        ),
+    )

@@ -112,14 +112,25 @@ def _draw_holders(panel: Holders, ax: Axes) -> None:
     for lane, spans in enumerate(panel.lanes.values()):
         for start, end, who in spans:
             ax.barh(
-                lane, end - start, 0.7, start, edgecolor=style.BLACK, linewidth=0.5,
+                lane,
+                end - start,
+                0.7,
+                start,
+                edgecolor=style.BLACK,
+                linewidth=0.5,
                 color="#8CCBF0" if who else "#F6C9A8",
-            )  # fmt: skip
+            )
             text = who or f"nobody for {end - start:.0f} ms"
             style.write(
-                ax, (start + end) / 2, lane, text, ha="center", va="center",
-                fontsize=style.FONT_SIZE + 1, weight="normal" if who else "bold",
-            )  # fmt: skip
+                ax,
+                (start + end) / 2,
+                lane,
+                text,
+                ha="center",
+                va="center",
+                fontsize=style.FONT_SIZE + 1,
+                weight="normal" if who else "bold",
+            )
     ax.set_yticks(range(len(panel.lanes)), list(panel.lanes), fontsize=style.FONT_SIZE + 1)
     ax.set_ylim(len(panel.lanes) - 0.4, -0.6)
     ax.set_xlim(0, max(end for spans in panel.lanes.values() for _, end, _ in spans))
@@ -140,9 +151,14 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
         middle = places + (number - (len(panel.values) - 1) / 2) * thickness
         lengths = [series.get(label, np.nan) for label in labels]
         bars = ax.barh(
-            middle, lengths, thickness * 0.94, color=colour, hatch=hatch, edgecolor="#FFFFFF",
+            middle,
+            lengths,
+            thickness * 0.94,
+            color=colour,
+            hatch=hatch,
+            edgecolor="#FFFFFF",
             label=name,
-        )  # fmt: skip
+        )
         entries.append((bars.patches[0], name))
         ax.bar_label(bars, fmt=style.digits, fontsize=style.FONT_SIZE + 1, padding=3)
     ax.set_yticks(places, labels, fontsize=style.FONT_SIZE + 1)

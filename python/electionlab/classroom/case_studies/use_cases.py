@@ -14,7 +14,7 @@ from electionlab.classroom.case_studies.case import (
     findings,
     measure,
     median,
-)  # fmt: skip
+)
 from electionlab.classroom.case_studies.kafka import TopicPartition
 from electionlab.classroom.case_studies.panels import Bars, Holders, Shares, Timeline
 from electionlab.cluster.cluster import Cluster
@@ -43,9 +43,12 @@ def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -
         # Node 6 is the lease manager, which stays on the majority side.
         others.append(6)
     cluster = Cluster(
-        make_protocol(name, 5), seed=seed, initial_leader=primary, record=record,
+        make_protocol(name, 5),
+        seed=seed,
+        initial_leader=primary,
+        record=record,
         resource=Resource(fencing=fencing),
-    )  # fmt: skip
+    )
     cluster.run(until=200.0 + seed % 50)
     cluster.partition(minority, others)
     cluster.run(until=1200.0)
@@ -85,27 +88,49 @@ def _play_database(seed: int, runs: int) -> Findings:
         facts[f"{label}_writes_overwritten"] = work["repeated"]
         facts[f"{label}_writes_refused"] = work["refused"]
         facts[f"{label}_damaged_runs"] = count(
-            seed, runs, _two_primaries, lambda c: _work(c)["stale"] > 0,
-            name=name, fencing=fencing, record=False,
-        )  # fmt: skip
+            seed,
+            runs,
+            _two_primaries,
+            lambda c: _work(c)["stale"] > 0,
+            name=name,
+            fencing=fencing,
+            record=False,
+        )
     both_ms = min((at for at, _ in split_brain_spans(clusters["raft_token"].trace)), default=200.0)
     writes: dict[str, Any] = {
-        "start_ms": both_ms - 40, "end_ms": both_ms + 110, "messages": True,
+        "start_ms": both_ms - 40,
+        "end_ms": both_ms + 110,
+        "messages": True,
         "kinds": ["Write", "WriteReply"],
-    }  # fmt: skip
+    }
     return findings(
-        facts, clusters,
-        Timeline(title="Raft without fencing: the old primary keeps writing to the storage",
-                 cluster="raft_none", **writes),
-        Timeline(title="Raft with fencing tokens: two nodes still lead, but only one can write",
-                 cluster="raft_token", **writes),
-        Timeline(title="Lease: the old primary stops by itself before the next one begins",
-                 cluster="lease_none"),
-        Bars(title="Writes are lost unless the old primary is fenced or stops by itself",
-             quantity="writes overwritten", values={
-                 "measured": {f"{n}, {f}": float(_work(clusters[f"{n}_{f}"])["repeated"])
-                              for n, f in _FENCINGS}}),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="Raft without fencing: the old primary keeps writing to the storage",
+            cluster="raft_none",
+            **writes,
+        ),
+        Timeline(
+            title="Raft with fencing tokens: two nodes still lead, but only one can write",
+            cluster="raft_token",
+            **writes,
+        ),
+        Timeline(
+            title="Lease: the old primary stops by itself before the next one begins",
+            cluster="lease_none",
+        ),
+        Bars(
+            title="Writes are lost unless the old primary is fenced or stops by itself",
+            quantity="writes overwritten",
+            values={
+                "measured": {
+                    f"{n}, {f}": float(_work(clusters[f"{n}_{f}"])["repeated"])
+                    for n, f in _FENCINGS
+                }
+            },
+        ),
+    )
 
 
 # --- a scheduler ----------------------------------------------------------------------------------
@@ -116,9 +141,13 @@ def _scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -> Cl
         actions.pause("leader"), every_ms=700.0, repair_after_ms=(300.0, 600.0), until_ms=3_500.0
     )
     cluster = Cluster(
-        make_protocol(name, 5), seed=seed, initial_leader=1, actions=[pauses], record=record,
+        make_protocol(name, 5),
+        seed=seed,
+        initial_leader=1,
+        actions=[pauses],
+        record=record,
         resource=Resource(fencing=fencing, work_ms=40.0, work_interval_ms=10.0),
-    )  # fmt: skip
+    )
     cluster.run(until=4_000.0)
     return cluster
 
@@ -144,25 +173,34 @@ def _play_scheduler(seed: int, runs: int) -> Findings:
             label = f"{name}_{fencing}"
             clusters[label] = _scheduler(name, fencing, seed)
             found = measure(
-                seed, runs, _scheduler,
+                seed,
+                runs,
+                _scheduler,
                 lambda c: {name: _work(c)[name] for name in ("next_job", "repeated", "refused")},
-                name=name, fencing=fencing, record=False,
-            )  # fmt: skip
+                name=name,
+                fencing=fencing,
+                record=False,
+            )
             facts[f"{label}_jobs_done_median"] = median(found["next_job"] - 1)
             facts[f"{label}_runs_with_a_job_done_twice"] = int((found["repeated"] > 0).sum())
             facts[f"{label}_jobs_done_twice"] = int(found["repeated"].sum())
             facts[f"{label}_results_turned_away"] = int(found["refused"].sum())
     twice = {
-        fencing: {name: float(facts[f"{name}_{fencing}_jobs_done_twice"])
-                  for name in ("raft", "lease")}
+        fencing: {
+            name: float(facts[f"{name}_{fencing}_jobs_done_twice"]) for name in ("raft", "lease")
+        }
         for fencing in ("none", "token")
-    }  # fmt: skip
+    }
     return findings(
-        facts, clusters,
+        facts,
+        clusters,
         Timeline(title="Each paused leader is replaced before it wakes up", cluster="raft_none"),
-        Bars(title=f"Fencing tokens keep duplicate results out ({runs} runs)",
-             quantity="jobs done twice", values=twice),
-    )  # fmt: skip
+        Bars(
+            title=f"Fencing tokens keep duplicate results out ({runs} runs)",
+            quantity="jobs done twice",
+            values=twice,
+        ),
+    )
 
 
 # --- Kafka ----------------------------------------------------------------------------------------
@@ -293,9 +331,13 @@ def _play_kafka(seed: int, runs: int) -> Findings:
         clusters[label] = brokers.cluster
         held[label] = brokers.held
         offline = measure(
-            seed, runs, _broker_dies, lambda b: {"ms": sum(b.offline_ms)},
-            broker=broker, record=False,
-        )  # fmt: skip
+            seed,
+            runs,
+            _broker_dies,
+            lambda b: {"ms": sum(b.offline_ms)},
+            broker=broker,
+            record=False,
+        )
         facts[f"{label}_controllers_elected"] = brokers.cluster.metrics["leader_changes"]
         facts[f"{label}_partition_leaders_chosen"] = brokers.chosen
         facts[f"{label}_partition_offline_median_ms"] = median(offline["ms"])
@@ -312,16 +354,27 @@ def _play_kafka(seed: int, runs: int) -> Findings:
         for fact in ("partition_offline_ms", "acknowledged_records_lost")
     )
     return findings(
-        facts, clusters,
-        Holders(title="A partition's leader crashes, and the controller appoints the next one",
-                lanes=held["partition_leader_dies"]),
-        Holders(title="The controller crashes, so the brokers must first elect a new one",
-                lanes=held["controller_dies"]),
-        Bars(title="If the last in-sync replica crashes, a clean choice waits for it to return",
-             quantity="partition offline (ms)", values=offline_bars),
-        Bars(title="An unclean choice does not wait, but it loses records",
-             quantity="acknowledged records lost", values=lost_bars),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Holders(
+            title="A partition's leader crashes, and the controller appoints the next one",
+            lanes=held["partition_leader_dies"],
+        ),
+        Holders(
+            title="The controller crashes, so the brokers must first elect a new one",
+            lanes=held["controller_dies"],
+        ),
+        Bars(
+            title="If the last in-sync replica crashes, a clean choice waits for it to return",
+            quantity="partition offline (ms)",
+            values=offline_bars,
+        ),
+        Bars(
+            title="An unclean choice does not wait, but it loses records",
+            quantity="acknowledged records lost",
+            values=lost_bars,
+        ),
+    )
 
 
 # --- YARN -----------------------------------------------------------------------------------------
@@ -335,9 +388,12 @@ def _resource_manager(
     With ``everybody``, it is cut off from the other ResourceManagers too.
     """
     cluster = Cluster(
-        make_protocol("zk_lock", 3, options), seed=seed, initial_leader=1, record=record,
+        make_protocol("zk_lock", 3, options),
+        seed=seed,
+        initial_leader=1,
+        record=record,
         network=Network(one_way_delay_ms=(5.0, 10.0)),
-    )  # fmt: skip
+    )
     cluster.run(until=105.0 + seed % 50)
     cluster.cut(1, [2, 3, 4] if everybody else 4, both_ways=True)
     cluster.run(until=1_000.0)
@@ -373,19 +429,30 @@ def _play_yarn(seed: int, runs: int) -> Findings:
         cluster = clusters[label] = _resource_manager(seed, **how)
         facts[f"{label}_two_active_ms"] = cluster.metrics["split_brain_ms"]
         facts[f"{label}_runs_with_two_active"] = count(
-            seed, runs, _resource_manager, lambda c: c.metrics["split_brain_ms"] > 0,
-            record=False, **how,
-        )  # fmt: skip
+            seed,
+            runs,
+            _resource_manager,
+            lambda c: c.metrics["split_brain_ms"] > 0,
+            record=False,
+            **how,
+        )
         facts[f"{label}_took_over"] = "yes" if cluster.metrics["leader_changes"] else "no"
     return findings(
-        facts, clusters,
-        Timeline(title="With only a lock, node 1 stays active alongside its successor",
-                 cluster="lock_only"),
-        Timeline(title="With the breadcrumb, the successor stops node 1 before it takes over",
-                 cluster="breadcrumb"),
-        Timeline(title="If node 1 is unreachable and the successor goes ahead, both are active",
-                 cluster="unreachable_goes_on"),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="With only a lock, node 1 stays active alongside its successor",
+            cluster="lock_only",
+        ),
+        Timeline(
+            title="With the breadcrumb, the successor stops node 1 before it takes over",
+            cluster="breadcrumb",
+        ),
+        Timeline(
+            title="If node 1 is unreachable and the successor goes ahead, both are active",
+            cluster="unreachable_goes_on",
+        ),
+    )
 
 
 # --- a configuration manager ----------------------------------------------------------------------
@@ -458,9 +525,14 @@ def _play_configuration(seed: int, runs: int) -> Findings:
         facts[f"{label}_configuration_went_back_times"] = times
         facts[f"{label}_readers_saw_an_older_leaders_ms"] = round(older_ms, 3)
         facts[f"{label}_runs_that_went_back"] = count(
-            seed, runs, _two_primaries, lambda c: _work(c)["lower_tokens"] > 0,
-            name="raft", fencing=fencing, record=False,
-        )  # fmt: skip
+            seed,
+            runs,
+            _two_primaries,
+            lambda c: _work(c)["lower_tokens"] > 0,
+            name="raft",
+            fencing=fencing,
+            record=False,
+        )
     for reads in ("unchecked", "lease", "confirmed"):
         found = measure(seed, min(runs, 20), _stale_reads, dict, reads=reads)
         for what in ("answered", "stale"):
@@ -470,12 +542,17 @@ def _play_configuration(seed: int, runs: int) -> Findings:
         for label in ("any_write", "compare_epoch")
     }
     return findings(
-        facts, clusters,
-        Timeline(title="Two leaders write one configuration, each in its own term",
-                 cluster="any_write"),
-        Bars(title="Readers see an outdated configuration unless the store compares terms",
-             quantity="ms in 1,700 ms", values={"measured": older}),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="Two leaders write one configuration, each in its own term", cluster="any_write"
+        ),
+        Bars(
+            title="Readers see an outdated configuration unless the store compares terms",
+            quantity="ms in 1,700 ms",
+            values={"measured": older},
+        ),
+    )
 
 
 # --- handing over ---------------------------------------------------------------------------------
@@ -516,14 +593,28 @@ def _play_handover(seed: int, runs: int) -> Findings:
         facts[f"{label}_no_leader_median_ms"] = median(times[label])
         facts[f"{label}_no_leader_longest_ms"] = max(times[label])
     return findings(
-        facts, clusters,
-        Timeline(title="In a handover, node 4 takes over immediately", cluster="handover",
-                 start_ms=150.0, end_ms=500.0, messages=True),
-        Timeline(title="After a crash, the nodes must first wait for a timeout", cluster="crash",
-                 start_ms=150.0, end_ms=500.0, messages=True),
-        Shares(title="A handover is much faster than a failover",
-               quantity="time without a leader", values=times),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Timeline(
+            title="In a handover, node 4 takes over immediately",
+            cluster="handover",
+            start_ms=150.0,
+            end_ms=500.0,
+            messages=True,
+        ),
+        Timeline(
+            title="After a crash, the nodes must first wait for a timeout",
+            cluster="crash",
+            start_ms=150.0,
+            end_ms=500.0,
+            messages=True,
+        ),
+        Shares(
+            title="A handover is much faster than a failover",
+            quantity="time without a leader",
+            values=times,
+        ),
+    )
 
 
 # --- the leader as a bottleneck -------------------------------------------------------------------
@@ -593,11 +684,23 @@ def _play_bottleneck(seed: int, runs: int) -> Findings:
         facts[f"{label}_most_led_by_one_afterwards"] = max(led.count(n) for n in set(led))
         clusters |= {f"{label}_{g + 1}": group for g, group in enumerate(groups)}
     return findings(
-        facts, clusters,
-        Bars(title="Spreading the leaders over all nodes balances the load",
-             quantity="percent of all messages", values=shares),
-        Timeline(title="When node 1 crashes, only group 1 loses its leader",
-                 cluster="spread_1", start_ms=1_500.0, end_ms=3_000.0),
-        Timeline(title="Group 2 is led by node 2, so it is not affected",
-                 cluster="spread_2", start_ms=1_500.0, end_ms=3_000.0),
-    )  # fmt: skip
+        facts,
+        clusters,
+        Bars(
+            title="Spreading the leaders over all nodes balances the load",
+            quantity="percent of all messages",
+            values=shares,
+        ),
+        Timeline(
+            title="When node 1 crashes, only group 1 loses its leader",
+            cluster="spread_1",
+            start_ms=1_500.0,
+            end_ms=3_000.0,
+        ),
+        Timeline(
+            title="Group 2 is led by node 2, so it is not affected",
+            cluster="spread_2",
+            start_ms=1_500.0,
+            end_ms=3_000.0,
+        ),
+    )

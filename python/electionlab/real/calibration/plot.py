@@ -79,9 +79,12 @@ def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | No
     )
     (real,) = ax.lines
     (line,) = ax.plot(
-        [0, rule.low_ms, rule.high_ms, 10 * rule.high_ms], [0, 0, 1, 1],
-        color=style.GREY, linestyle="--", linewidth=1.6,
-    )  # fmt: skip
+        [0, rule.low_ms, rule.high_ms, 10 * rule.high_ms],
+        [0, 0, 1, 1],
+        color=style.GREY,
+        linestyle="--",
+        linewidth=1.6,
+    )
     entries: list[tuple[Artist, str]] = [
         (real, f"real: {result.measured.system['server']}\n{len(since):,} runs"),
         (line, f"formula: KS {result.formula_distance:.3f}"),

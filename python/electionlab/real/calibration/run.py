@@ -118,9 +118,15 @@ def _collect(found: Iterator[tuple[float, Any]], kills: int, progress: bool | No
 
 
 def measure_etcd(
-    *, nodes: int = 3, kills: int = 50, heartbeat_ms: int = 100, election_ms: int = 1000,
-    pre_vote: bool = True, seed: int = 1, progress: bool | None = None,
-) -> Measured:  # fmt: skip
+    *,
+    nodes: int = 3,
+    kills: int = 50,
+    heartbeat_ms: int = 100,
+    election_ms: int = 1000,
+    pre_vote: bool = True,
+    seed: int = 1,
+    progress: bool | None = None,
+) -> Measured:
     """Kills the leader of a real etcd again and again.
 
     Raises:
@@ -129,9 +135,12 @@ def measure_etcd(
     """
     kills = whole_number("kills", kills, 2, 100_000)
     cluster = EtcdCluster(
-        nodes, heartbeat_ms=heartbeat_ms, election_ms=election_ms, pre_vote=pre_vote,
+        nodes,
+        heartbeat_ms=heartbeat_ms,
+        election_ms=election_ms,
+        pre_vote=pre_vote,
         partitions=False,
-    )  # fmt: skip
+    )
     settle, spread = 3.0 * election_ms, 2.0 * heartbeat_ms
     with cluster:
         failovers = _fail_leaders(cluster, kills, settle, spread, seed, "crash")
@@ -157,9 +166,11 @@ def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> 
         nodes, heartbeat_interval_ms=tick, election_timeout_ms=election, pre_vote=about["pre_vote"]
     )
     naive = {
-        **protocol.options, "election_timeout_ms": (election, 2 * election),
-        "timeout_policy": "redrawn", "stickiness_by_ticks": False,
-    }  # fmt: skip
+        **protocol.options,
+        "election_timeout_ms": (election, 2 * election),
+        "timeout_policy": "redrawn",
+        "stickiness_by_ticks": False,
+    }
     simulated, rises = simulate_failovers(protocol, *moments, seed, trials)
     plain, _ = simulate_failovers(preset.make(nodes, **naive), *moments, seed, trials)
     text = "timeouts uniform in [E, 2E), no ticks"
@@ -170,9 +181,15 @@ def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> 
 
 
 def measure_zookeeper(
-    *, nodes: int = 3, kills: int = 50, tick_ms: int = 200, sync_limit: int = 5,
-    fault: str = "crash", seed: int = 1, progress: bool | None = None,
-) -> Measured:  # fmt: skip
+    *,
+    nodes: int = 3,
+    kills: int = 50,
+    tick_ms: int = 200,
+    sync_limit: int = 5,
+    fault: str = "crash",
+    seed: int = 1,
+    progress: bool | None = None,
+) -> Measured:
     """Kills or pauses the leader of a real ZooKeeper ensemble again and again.
 
     A killed process closes its connections, so its peers notice immediately. A paused process goes
@@ -208,7 +225,7 @@ def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1
     )
     simulated, rises = simulate_failovers(
         protocol, 10.0 * tick, 2.0 * tick, seed, trials, closes=crash
-    )  # fmt: skip
+    )
     naive = np.full(trials, 0.0 if crash else float(limit * tick))
     text = "" if crash else "syncLimit ticks, then "
     return Calibration(measured, simulated, naive, text + "an instant election", rises)
@@ -218,9 +235,14 @@ def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1
 
 
 def measure_etcd_lease(
-    *, contenders: int = 3, kills: int = 50, ttl_s: int = 2, election_ms: int = 1000, seed: int = 1,
+    *,
+    contenders: int = 3,
+    kills: int = 50,
+    ttl_s: int = 2,
+    election_ms: int = 1000,
+    seed: int = 1,
     progress: bool | None = None,
-) -> Measured:  # fmt: skip
+) -> Measured:
     """Measures failovers with real etcd leases by repeatedly killing the leading client.
 
     Raises:
@@ -252,9 +274,11 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
     """
     granted = 1000.0 * measured.system["granted_s"]
     protocol = catalog.EtcdRecipe(
-        nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
+        nodes=measured.system["contenders"],
+        session_ttl_ms=granted,
+        keep_alive_poll_ms=1,
         server_poll_ms=LEASE_CHECK_MS,
-    )  # fmt: skip
+    )
     simulated, _ = simulate_failovers(
         protocol, 2 * granted, granted, seed, trials, contenders=measured.system["contenders"]
     )
@@ -267,9 +291,14 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
 
 
 def measure_zk_session(
-    *, contenders: int = 3, kills: int = 50, session_ms: int = 2000, tick_ms: int = 200,
-    seed: int = 1, progress: bool | None = None,
-) -> Measured:  # fmt: skip
+    *,
+    contenders: int = 3,
+    kills: int = 50,
+    session_ms: int = 2000,
+    tick_ms: int = 200,
+    seed: int = 1,
+    progress: bool | None = None,
+) -> Measured:
     """Lets clients elect a leader through a real ZooKeeper, and kills each leader in turn.
 
     Raises:
@@ -304,10 +333,13 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
     pings = [min(session / 4, max(session / 3 - 10.0 * j, 10.0 * j)) for j in range(1, 41)]
     protocol = catalog.ZkRecipe(
-        nodes=measured.system["contenders"], session_timeout_ms=session, tick_ms=tick,
-        poll_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
+        nodes=measured.system["contenders"],
+        session_timeout_ms=session,
+        tick_ms=tick,
+        poll_interval_ms=0,
+        connect_timeout_ms=(session / 3, session / 3 + 1000),
         ping_interval_ms=(min(pings), max(pings)),
-    )  # fmt: skip
+    )
     simulated, _ = simulate_failovers(
         protocol, 2 * session, session, seed, trials, contenders=measured.system["contenders"]
     )
@@ -334,9 +366,12 @@ COMPARE: dict[str, Callable[..., Calibration]] = {
 
 
 def calibrate(
-    system: str | Measured | os.PathLike[str], *, trials: int = TRIALS, seed: int = 1,
+    system: str | Measured | os.PathLike[str],
+    *,
+    trials: int = TRIALS,
+    seed: int = 1,
     **settings: Any,
-) -> Calibration:  # fmt: skip
+) -> Calibration:
     """Measures repeated failovers of a real system and compares them with a simulation.
 
     Args:

@@ -47,9 +47,13 @@ def build(source: Path, tags: Sequence[str] = ()) -> Path:
         options = ["-mod=readonly", "-trimpath", "-buildvcs=false", f"-tags={','.join(tags)}"]
         done = subprocess.run(
             [go, "build", *options, *FAST_BUILD, "-o", str(draft)],
-            cwd=source, env={"GOGC": "400", **os.environ, **SETTINGS}, stdin=subprocess.DEVNULL,
-            capture_output=True, text=True, check=False,
-        )  # fmt: skip
+            cwd=source,
+            env={"GOGC": "400", **os.environ, **SETTINGS},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         if done.returncode:
             raise NotInstalledError(f"Go could not build {source.name}: {done.stderr[-2000:]}")
         draft.replace(program)

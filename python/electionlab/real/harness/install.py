@@ -71,9 +71,17 @@ def _download(java: str, scratch: Path) -> None:
     if _IVY.is_file():
         (scratch / "ivy.xml").write_text(_ivy_file(), encoding="utf-8")
         argv = [
-            java, "-jar", str(_IVY), "-warn", "-cache", str(scratch / "cache"), "-ivy", "ivy.xml",
-            "-retrieve", "jars/[artifact]-[revision](-[classifier]).[ext]",
-        ]  # fmt: skip
+            java,
+            "-jar",
+            str(_IVY),
+            "-warn",
+            "-cache",
+            str(scratch / "cache"),
+            "-ivy",
+            "ivy.xml",
+            "-retrieve",
+            "jars/[artifact]-[revision](-[classifier]).[ext]",
+        ]
     elif maven is not None:
         (scratch / "pom.xml").write_text(_pom(), encoding="utf-8")
         argv = [maven, "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"]

@@ -30,11 +30,15 @@ class KazooElection:
         given = zookeeper_auth.arguments(endpoints)
         login = [("digest", f"{given['user']}:{given['password']}")] if "user" in given else None
         self.client: Any = KazooClient(
-            [endpoint.removeprefix("tls://") for endpoint in endpoints], timeout=ttl_s,
-            auth_data=login, default_acl=CREATOR_ALL_ACL if login else None,
-            use_ssl="ca_file" in given, ca=given.get("ca_file"), certfile=given.get("cert_file"),
+            [endpoint.removeprefix("tls://") for endpoint in endpoints],
+            timeout=ttl_s,
+            auth_data=login,
+            default_acl=CREATOR_ALL_ACL if login else None,
+            use_ssl="ca_file" in given,
+            ca=given.get("ca_file"),
+            certfile=given.get("cert_file"),
             keyfile=given.get("key_file"),
-        )  # fmt: skip
+        )
         self.lock = self.client.Lock(path, name)
         self._claim = Claim()
         # A leader is connected when it is elected, so any change of state is a disconnection.

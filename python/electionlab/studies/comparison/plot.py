@@ -106,10 +106,15 @@ def plot_guarantees(
             colour = plt.colormaps["Reds"](shade) if ever else "white"
             ax.barh(row, 0.97, 0.9, column - 0.485, color=colour)
             style.write(
-                ax, column, row, _percent(value, ever), ha="center", va="center",
+                ax,
+                column,
+                row,
+                _percent(value, ever),
+                ha="center",
+                va="center",
                 color="white" if shade > 0.6 else "black" if ever else style.GREY,
                 weight="bold" if ever and epoch != 0 else "normal",
-            )  # fmt: skip
+            )
     ax.set_xticks(range(len(FAULTS)), list(FAULTS))
     ax.set_xlim(-0.5, len(FAULTS) - 0.5)
     ax.set_xlabel("share of the time with two leaders, by fault", fontsize=style.FONT_SIZE + 1)
@@ -159,9 +164,14 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
     for row in cut:
         one = found[names[row]][0]
         style.write(
-            ax, 1.0, row, f"→ {one.failed} of {one.failed + one.runs} unfinished", va="center",
-            transform=ax.get_yaxis_transform(), gid="lower-bound",
-        )  # fmt: skip
+            ax,
+            1.0,
+            row,
+            f"→ {one.failed} of {one.failed + one.runs} unfinished",
+            va="center",
+            transform=ax.get_yaxis_transform(),
+            gid="lower-bound",
+        )
     ax.set_xlabel("time from the crash until all nodes agree (ms)", fontsize=style.FONT_SIZE + 1)
     ax.grid(axis="y", color=style.LIGHT, linewidth=0.5)
     ax.set_axisbelow(True)

@@ -146,10 +146,12 @@ class Comparison:
         shares = {
             words: self.measurement(protocol, f"runs_that_end_with_{what}", fault)
             for what, words in (
-                ("one_leader", "one leader"), ("no_leader", "none"), ("two_leaders", "two"),
+                ("one_leader", "one leader"),
+                ("no_leader", "none"),
+                ("two_leaders", "two"),
                 ("agreement", "all agree"),
             )
-        }  # fmt: skip
+        }
         return ", ".join(
             f"{words} {_percent(share)}"
             for words, share in shares.items()
@@ -397,7 +399,13 @@ def compare(
     steps = itertools.count(1)
     with counted(progress, "step") as on_progress:
         plan = Plan(
-            nodes, timeout_ms, runs, trials, hours, seed, threads,
+            nodes,
+            timeout_ms,
+            runs,
+            trials,
+            hours,
+            seed,
+            threads,
             lambda: on_progress(next(steps), len(subjects) * STEPS),
-        )  # fmt: skip
+        )
         return Comparison([ProtocolBenchmark(subject, plan) for subject in subjects], plan)

@@ -19,7 +19,7 @@ from electionlab.studies.comparison.costs import (
     fitted_order,
     measure_election,
     orders_to_try,
-)  # fmt: skip
+)
 from electionlab.studies.comparison.faults import FAULTS, FaultContext, hour
 from electionlab.studies.comparison.measurement import Estimate, Measurement, cost, mean, quantile
 from electionlab.studies.comparison.selection import ending, ending_estimates, estimates_of, trial
@@ -151,10 +151,11 @@ class ProtocolBenchmark:
                 self._each(
                     lambda seed, n=n, o=options: first_messages(  # type: ignore[misc]
                         self.subject, n, patience_ms, o, seed
-                    ), 5,
+                    ),
+                    5,
                 )["sent"]
                 for options in tries
-            ]  # fmt: skip
+            ]
             worst = max(costs, key=lambda sent: np.nan_to_num(sent.sum(), nan=-math.inf))
             self._record({("cost", measure): cost(worst, 0)}, n=n)
         return self._growth(measure)
@@ -173,10 +174,15 @@ class ProtocolBenchmark:
         plan, subject, context = self._plan, self.subject, self._context(end_ms)
         found = self._each(
             lambda seed: trial(
-                subject.make(plan.nodes, seed), during(context(seed)), subject.network, end_ms,
-                plan.patience_ms, seed,
-            ), runs,
-        )  # fmt: skip
+                subject.make(plan.nodes, seed),
+                during(context(seed)),
+                subject.network,
+                end_ms,
+                plan.patience_ms,
+                seed,
+            ),
+            runs,
+        )
         self._record(estimates_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
         plan.step()
 
@@ -192,8 +198,9 @@ class ProtocolBenchmark:
             found = self._each(
                 lambda seed, f=fault: ending(  # type: ignore[misc]
                     subject, f, plan.nodes, median_ms, plan.patience_ms, seed
-                ), plan.runs,
-            )  # fmt: skip
+                ),
+                plan.runs,
+            )
             self._record(ending_estimates(found), fault)
             plan.step()
         plan.step()
@@ -209,9 +216,13 @@ class ProtocolBenchmark:
 
         def stale(resource: Resource, fault: str, seed: int) -> dict[str, float]:
             cluster = Cluster(
-                subject.make(plan.nodes, seed), network=subject.network, resource=resource,
-                seed=seed, record=False, **FAULTS[fault].during(context(seed)),
-            )  # fmt: skip
+                subject.make(plan.nodes, seed),
+                network=subject.network,
+                resource=resource,
+                seed=seed,
+                record=False,
+                **FAULTS[fault].during(context(seed)),
+            )
             cluster.run(until=end_ms)
             state: dict[str, Any] = cluster.resource or {}
             accepted = state["accepted"]

@@ -316,18 +316,21 @@ def requirements(
                 lambda run, t=fault_arguments: trial(  # type: ignore[misc]
                     protocol, _merged(own, t(run)), links, end_ms, patience_ms, run
                 ),
-                runs, seed=seed, threads=threads,
+                runs,
+                seed=seed,
+                threads=threads,
                 progress=lambda done, _, before=number * runs: on_progress(  # type: ignore[misc]
                     before + done, runs * len(by_fault)
                 ),
-            )  # fmt: skip
+            )
     for name, found in columns.items():
         effects[name] = int(found["effects"].sum())
         figures += [
             Measurement(protocol.name, about, measure, name, protocol.nodes, *figure, seed)
-            for (about, measure), figure in
-            estimates_of(found, end_ms / 3_600_000, epochs=epochs).items()
-        ]  # fmt: skip
+            for (about, measure), figure in estimates_of(
+                found, end_ms / 3_600_000, epochs=epochs
+            ).items()
+        ]
     return Requirements(protocol, figures, effects)
 
 

@@ -282,9 +282,16 @@ def detector_curve(
             "heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval}
         )
         found = sweep(
-            heartbeat, {parameter: tried}, experiment=experiment, network=link, machine=nodes,
-            trials=trials, seed=seed, threads=threads, progress=progress,
-        )  # fmt: skip
+            heartbeat,
+            {parameter: tried},
+            experiment=experiment,
+            network=link,
+            machine=nodes,
+            trials=trials,
+            seed=seed,
+            threads=threads,
+            progress=progress,
+        )
         lines += [
             {**_line(name, value, complete(point), experiment.observe_ms), "seed": seed}
             for value, point in zip(tried, found, strict=True)

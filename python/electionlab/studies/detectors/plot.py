@@ -130,8 +130,13 @@ def _draw_closed_form(ax: Axes, curve: DetectorCurve, entries: list[tuple[Artist
     ]
     known = [(x, q.mistakes_per_s) for x, q in points if q is not None and q.mistakes_per_s > 0]
     if known:
-        ax.plot(*zip(*known, strict=True), color="#56B4E9", linestyle=(0, (4, 2)), linewidth=2.2,
-                zorder=1.5)  # fmt: skip
+        ax.plot(
+            *zip(*known, strict=True),
+            color="#56B4E9",
+            linestyle=(0, (4, 2)),
+            linewidth=2.2,
+            zorder=1.5,
+        )
         handle = Line2D([], [], color="#56B4E9", linestyle=(0, (4, 2)), linewidth=2.2)
         entries.append((handle, "NFD-S, closed form"))
 

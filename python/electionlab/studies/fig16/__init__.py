@@ -260,23 +260,40 @@ def run(
     if not ranges:
         raise ValueError("curves=[]: must name at least one, such as 150-300")
     found = sweep(
-        make_protocol("raft", 5, {
-            "timeout_policy": model.timeout_policy, "tick_ms": 1.0, "logs": [*map(list, LOGS)],
-        }),
-        [{"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
-         for low, high in ranges.values()],
+        make_protocol(
+            "raft",
+            5,
+            {
+                "timeout_policy": model.timeout_policy,
+                "tick_ms": 1.0,
+                "logs": [*map(list, LOGS)],
+            },
+        ),
+        [
+            {"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
+            for low, high in ranges.values()
+        ],
         # In the Raft authors' experiment, all servers received a heartbeat at the same instant
         # before the leader crashed. after_heartbeats=0 reproduces that synchronised start.
         experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
         network=Network(one_way_delay_ms=model.one_way_delay_ms),
         machine=Machine(
-            write_delay_ms=model.write_delay_ms, processing_ms=model.processing_ms,
-            timer_lateness_ms=model.timer_lateness_ms, clock_drift_ppm=model.clock_drift_ppm,
+            write_delay_ms=model.write_delay_ms,
+            processing_ms=model.processing_ms,
+            timer_lateness_ms=model.timer_lateness_ms,
+            clock_drift_ppm=model.clock_drift_ppm,
         ),
-        measures=["agreed_ms"], trials=trials, seed=seed, threads=threads, progress=progress,
-    )  # fmt: skip
-    times = {curve: point.column("agreed_ms") for curve, point in zip(ranges, found, strict=True)
-             if any(point.trials)}  # fmt: skip
+        measures=["agreed_ms"],
+        trials=trials,
+        seed=seed,
+        threads=threads,
+        progress=progress,
+    )
+    times = {
+        curve: point.column("agreed_ms")
+        for curve, point in zip(ranges, found, strict=True)
+        if any(point.trials)
+    }
     return Fig16(seed, model, times, found)
 
 

@@ -17,9 +17,11 @@ from electionlab.studies.comparison.faults import sides
 _HEALTHY_DELAY_MS = (5.0, 10.0)
 #: The settings of a healthy link, which apply before and after the faults.
 HEALTHY_LINK = Link(
-    one_way_delay_ms=_HEALTHY_DELAY_MS, loss_probability=0.0, duplicate_probability=0.0,
+    one_way_delay_ms=_HEALTHY_DELAY_MS,
+    loss_probability=0.0,
+    duplicate_probability=0.0,
     reorder_probability=0.0,
-)  # fmt: skip
+)
 _HEALTHY_SETTINGS = actions.set_link(HEALTHY_LINK)["link"]
 #: The longest time in ms that a delayed message can still be in flight after the faults end.
 LATE_MS = 1000.0

@@ -258,14 +258,18 @@ class Failure:
                 f"{owner}: a scenario file cannot hold its code; use failure.cluster.trace.save()"
             )
         config: dict[str, Any] = {
-            "trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time,
-        }  # fmt: skip
+            "trial": self._trial,
+            "one_leader_at_a_time": schedule.one_leader_at_a_time,
+        }
         if not isinstance(protocol.nodes_as_given, int):
             config["labels"] = protocol.nodes_as_given
         given: dict[str, Any] = {
-            "nodes": protocol.nodes, "seed": schedule.seed, "write_mode": schedule.write_mode,
-            "initial_leader": schedule.initial_leader, "config": config,
-        }  # fmt: skip
+            "nodes": protocol.nodes,
+            "seed": schedule.seed,
+            "write_mode": schedule.write_mode,
+            "initial_leader": schedule.initial_leader,
+            "config": config,
+        }
         defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
         given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
         lines = [

@@ -78,12 +78,17 @@ class Costs:
         setup.setdefault("machine", Machine(write_delay_ms=self.conditions.fsync.median))
         parts = [
             sweep(
-                **setup, experiment=experiment.replaced(leader=leader),
-                trials=each, first_trial=each * leader, seed=self.seed,
-                common_random_numbers=True, threads=1, progress=False,
+                **setup,
+                experiment=experiment.replaced(leader=leader),
+                trials=each,
+                first_trial=each * leader,
+                seed=self.seed,
+                common_random_numbers=True,
+                threads=1,
+                progress=False,
             )
             for leader in leaders
-        ]  # fmt: skip
+        ]
         names = parts[0].measures
         return {name: np.concatenate([part.column(name) for part in parts]) for name in names}
 
@@ -174,10 +179,14 @@ class Costs:
         total, trials = np.zeros(3), 0
         for leaders in alike.values():
             rate = estimate_rate(
-                self.model.protocol, setup, leader=leaders[0], relative_error=0.15,
-                max_trials=max(4000, 3 * self.trials), seed=self.seed,
+                self.model.protocol,
+                setup,
+                leader=leaders[0],
+                relative_error=0.15,
+                max_trials=max(4000, 3 * self.trials),
+                seed=self.seed,
                 negligible=NEGLIGIBLE / _MARGIN,
-            )  # fmt: skip
+            )
             high = min(rate.high, _MARGIN * rate.value)
             total += len(leaders) * np.array([rate.value, rate.low, high])
             trials += rate.trials

@@ -238,9 +238,12 @@ class Advice:
         best = self.recommended and dataclasses.asdict(self.recommended)
         observed = self.observed and {**vars(self.observed), "per_month": self.observed.per_month}
         return {
-            **dataclasses.asdict(self), "observed": observed, "comparison": self.comparison,
-            "recommended": best, "reason": self.reason,
-        }  # fmt: skip
+            **dataclasses.asdict(self),
+            "observed": observed,
+            "comparison": self.comparison,
+            "recommended": best,
+            "reason": self.reason,
+        }
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.
@@ -278,14 +281,16 @@ class Advice:
         for row in self.rows:
             mark = "-> " if row is self.recommended else "   "
             now = " (now)" if row.setting == self.current else ""
-            cells.append([
-                mark + self.label(row) + ("*" if row.setting == default else "") + now,
-                _cell(row.failover_median_ms, _seconds),
-                _cell(row.failover_p99_ms, _seconds),
-                _cell(row.needless_per_month, rate),
-                rate(row.needless_with_heavy_tails),
-                _cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
-            ])  # fmt: skip
+            cells.append(
+                [
+                    mark + self.label(row) + ("*" if row.setting == default else "") + now,
+                    _cell(row.failover_median_ms, _seconds),
+                    _cell(row.failover_p99_ms, _seconds),
+                    _cell(row.needless_per_month, rate),
+                    rate(row.needless_with_heavy_tails),
+                    _cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
+                ]
+            )
         widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
         lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
         key = f"Setting: {'/'.join(default)} (* default)."

@@ -41,15 +41,28 @@ _WORDS = {
 
 @explained
 def advise(
-    system: str, *, members: int | None = None, round_trip_ms: Any = None,
-    regions: Sequence[str] | None = None, loss_probability: float = 0.0, fsync_ms: Measured = None,
-    writes_per_second: float | None = None, metrics: Any = None, pause_ms: Measured = None,
-    pauses_per_hour: float | None = None, api_outage: str = "silent",
-    api_outage_ms: Measured = None, api_outages_per_hour: float | None = None,
-    api_slow_ms: float | None = None, settings: Sequence[Mapping[str, int]] | None = None,
-    current: Mapping[str, int] | None = None, observed_per_month: float | None = None,
-    tolerated_per_month: float = 1.0, trials: int = 2000, seed: int = 0,
-) -> Advice:  # fmt: skip
+    system: str,
+    *,
+    members: int | None = None,
+    round_trip_ms: Any = None,
+    regions: Sequence[str] | None = None,
+    loss_probability: float = 0.0,
+    fsync_ms: Measured = None,
+    writes_per_second: float | None = None,
+    metrics: Any = None,
+    pause_ms: Measured = None,
+    pauses_per_hour: float | None = None,
+    api_outage: str = "silent",
+    api_outage_ms: Measured = None,
+    api_outages_per_hour: float | None = None,
+    api_slow_ms: float | None = None,
+    settings: Sequence[Mapping[str, int]] | None = None,
+    current: Mapping[str, int] | None = None,
+    observed_per_month: float | None = None,
+    tolerated_per_month: float = 1.0,
+    trials: int = 2000,
+    seed: int = 0,
+) -> Advice:
     """Estimates what each choice of timeouts costs a cluster, and recommends one.
 
     A time can be a number, a (min, max) pair, percentiles such as ``{50: 8, 99: 60}`` or a `Delay`.
@@ -123,10 +136,15 @@ def advise(
     )
     assumptions = (places, note, *_assumptions(product, conditions, measured), *product.caveats)
     advice = Advice(
-        system=system, members=conditions.members, rows=rows, tolerated_per_month=tolerated,
-        assumptions=tuple(filter(None, assumptions)), current=current, observed=observed,
+        system=system,
+        members=conditions.members,
+        rows=rows,
+        tolerated_per_month=tolerated,
+        assumptions=tuple(filter(None, assumptions)),
+        current=current,
+        observed=observed,
         guesses=tuple(_guesses(product, conditions, measured).values()),
-    )  # fmt: skip
+    )
     if "fsync_ms" in measured:
         advice = dataclasses.replace(advice, disk_problem=_disk_problem(advice, conditions))
     advice = _with_objections(advice, conditions, measured)
@@ -181,9 +199,14 @@ def _outages(system: str, kind: str, outages: list[Stalls], slow_ms: float | Non
 
 
 def _conditions(
-    system: System, members: int | None, regions: Any, loss: float, stalls: list[Stalls],
-    given: dict[str, Any], spread: float,
-) -> tuple[Conditions, str]:  # fmt: skip
+    system: System,
+    members: int | None,
+    regions: Any,
+    loss: float,
+    stalls: list[Stalls],
+    given: dict[str, Any],
+    spread: float,
+) -> tuple[Conditions, str]:
     members, trips, places = place_members(given["round_trip_ms"], members, regions, spread)
     if not system.service and members < 3:
         raise ValueError(f"members={members}: must be at least 3 to survive the leader's crash")
@@ -208,9 +231,13 @@ def _conditions(
     if system.family in ("etcd", "kubernetes", "client") and writes:
         stalls = [Stalls("disk", fsync, 3600 * writes), *stalls]
     return Conditions(
-        members=members, round_trips=trips, loss=_number("loss_probability", loss, 0.3),
-        fsync=fsync, writes_per_second=writes, stalls=tuple(stalls),
-    ), places  # fmt: skip
+        members=members,
+        round_trips=trips,
+        loss=_number("loss_probability", loss, 0.3),
+        fsync=fsync,
+        writes_per_second=writes,
+        stalls=tuple(stalls),
+    ), places
 
 
 def _timeout_ms(system: System, members: int, setting: Mapping[str, int]) -> float:

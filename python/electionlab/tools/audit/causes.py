@@ -46,10 +46,21 @@ _WRITE_FAILED = re.compile(
 def judge(case: Incident) -> Verdict:
     """Returns the cause of the leader change. The first rule that finds a cause decides."""
     rules = (
-        _handed_over, _reported_exit, _process_ended, _log_missing, _clocks_unaligned,
-        _reported_stall, _stopped_ticking, _missed_deadline, network.quorum_lost,
-        fallback.returned, _timeout_too_short, network.slow, _deposed, network.cut,
-    )  # fmt: skip
+        _handed_over,
+        _reported_exit,
+        _process_ended,
+        _log_missing,
+        _clocks_unaligned,
+        _reported_stall,
+        _stopped_ticking,
+        _missed_deadline,
+        network.quorum_lost,
+        fallback.returned,
+        _timeout_too_short,
+        network.slow,
+        _deposed,
+        network.cut,
+    )
     verdict = next((verdict for rule in rules if (verdict := rule(case))), None)
     if verdict and _has_the_logs_for(case, verdict):
         return verdict
@@ -283,9 +294,13 @@ def _reported_stall(case: Incident) -> Verdict | None:
     began = stall.at - stall.span - 2 * beat * (stall.kind == "late")
     woke = stall.at - 0.1 * case.timeout
     alive = next(
-        (e for e in case.own.all("asked higher", began + case.timeout / 2, woke)
-         if not e.coarse or e.at < stall.at - 0.5), None,
-    )  # fmt: skip
+        (
+            e
+            for e in case.own.all("asked higher", began + case.timeout / 2, woke)
+            if not e.coarse or e.at < stall.at - 0.5
+        ),
+        None,
+    )
     unheard = case.record.all("asks", began + case.timeout / 2, woke - case.slack, case.old)
     if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
         unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)

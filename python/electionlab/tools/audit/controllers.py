@@ -47,8 +47,19 @@ def audit_of_controllers(
 ) -> Audit:
     """Returns the audit of logs that only controllers wrote."""
     audit = Audit(
-        system=CONTROLLERS, members=(), changes=(), election_timeout_ms=0.0, heartbeat_ms=0.0,
-        settings_source="none", crash_failover_ms=None, notes=tuple(notes), files=files,
-        leaderless=None, doubt="", warning_signs=(), next_steps=(), _views=None,
-    )  # fmt: skip
+        system=CONTROLLERS,
+        members=(),
+        changes=(),
+        election_timeout_ms=0.0,
+        heartbeat_ms=0.0,
+        settings_source="none",
+        crash_failover_ms=None,
+        notes=tuple(notes),
+        files=files,
+        leaderless=None,
+        doubt="",
+        warning_signs=(),
+        next_steps=(),
+        _views=None,
+    )
     return with_lease_losses(audit, None, logs)

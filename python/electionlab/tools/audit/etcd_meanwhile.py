@@ -87,9 +87,13 @@ class EtcdHistory:
         if len(syncs) > 1:
             words += f" (the longest of {len(syncs)} slow syncs)"
         line = Evidence(
-            utc(worst.at), record.name(worst.member), shown(worst.file), worst.line,
-            shown(worst.text, 8000), record.short_text(worst),
-        )  # fmt: skip
+            utc(worst.at),
+            record.name(worst.member),
+            shown(worst.file),
+            worst.line,
+            shown(worst.text, 8000),
+            record.short_text(worst),
+        )
         total = sum(event.span for event in syncs if event.member == worst.member)
         return [("disk", total, words, [line])]
 

@@ -255,9 +255,10 @@ def _unheard(case: Incident) -> list[LogEvent]:
     # Leave out members that never had a leader, and those that went back to this one.
     timeouts = [e for e in timeouts if e.at > after and (e.peer or case.form is ZOOKEEPER)]
     timeouts = [
-        e for e in timeouts
+        e
+        for e in timeouts
         if not (case.old and record.log(e.member).all("follower", e.at, case.elected, case.old))
-    ]  # fmt: skip
+    ]
     if record.all("start", after, case.elected) and not case.own.first("start", after):
         return []
     if _hasty(case) or any(case.stall(member, "fsync pause", end) for member in case.others):

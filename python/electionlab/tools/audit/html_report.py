@@ -40,28 +40,33 @@ def report_of(
 ) -> str:
     """Returns the HTML of the report. The plot is left out if ``png`` is empty."""
     title, data = escape(headline), base64.b64encode(png).decode()
-    return "\n".join([
-        '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
-        f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
-        '<meta name="viewport" content="width=device-width, initial-scale=1">',
-        f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
-        _list(f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]),
-        _list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_SUMMED_UP]),
-        "<p>The other changes follow below.</p>" * (len(changes) > _MAX_SUMMED_UP),
-        *(f'<p class="note">{escape(note)}</p>' for note in notes),
-        f"<h2>What to do next</h2>\n{_list(steps)}",
-        "<h2>Lost leases</h2>" * bool(leases),
-        *map(_lease_section, leases),
-        "<h2>Timeline and evidence</h2>" * bool(changes),
-        data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
-        *map(_section, changes),
-        "<h2>Warning signs</h2>" * bool(signs),
-        *(f"<h3>{escape(name)}</h3>{_list(texts)}" for name, texts in signs.items()),
-        "<h2>Input, settings and clocks</h2>",
-        *(f"<p>{escape(remark)}</p>" for remark in remarks),
-        "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock offsets.",
-        "</footer>\n</body>\n</html>\n",
-    ])  # fmt: skip
+    return "\n".join(
+        [
+            '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
+            f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
+            '<meta name="viewport" content="width=device-width, initial-scale=1">',
+            f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
+            _list(
+                f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]
+            ),
+            _list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_SUMMED_UP]),
+            "<p>The other changes follow below.</p>" * (len(changes) > _MAX_SUMMED_UP),
+            *(f'<p class="note">{escape(note)}</p>' for note in notes),
+            f"<h2>What to do next</h2>\n{_list(steps)}",
+            "<h2>Lost leases</h2>" * bool(leases),
+            *map(_lease_section, leases),
+            "<h2>Timeline and evidence</h2>" * bool(changes),
+            data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
+            *map(_section, changes),
+            "<h2>Warning signs</h2>" * bool(signs),
+            *(f"<h3>{escape(name)}</h3>{_list(texts)}" for name, texts in signs.items()),
+            "<h2>Input, settings and clocks</h2>",
+            *(f"<p>{escape(remark)}</p>" for remark in remarks),
+            "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock "
+            "offsets.",
+            "</footer>\n</body>\n</html>\n",
+        ]
+    )
 
 
 def _list(texts: Iterable[str]) -> str:

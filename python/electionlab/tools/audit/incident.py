@@ -63,9 +63,15 @@ class Incident:
     """
 
     def __init__(
-        self, record: ClusterLog, old: Term, won: LogEvent, span: tuple[float, float],
-        settings: Settings, clock_error: float, loss: LogEvent | None = None,
-    ) -> None:  # fmt: skip
+        self,
+        record: ClusterLog,
+        old: Term,
+        won: LogEvent,
+        span: tuple[float, float],
+        settings: Settings,
+        clock_error: float,
+        loss: LogEvent | None = None,
+    ) -> None:
         self.record, self.form, self.settings, self.won = record, record.form, settings, won
         self.old, self.term, self.loss = old.leader, old.number, loss
         self.new = won.member if won.kind == "won" else won.peer
@@ -488,7 +494,8 @@ class Incident:
             ran = self.record.all("candidate", after, self.elected)
             rivals = {(event.member, event.term) for event in ran if not event.detail}
             found = [
-                e for e in self.record.all("asked", after, self.elected)
+                e
+                for e in self.record.all("asked", after, self.elected)
                 if e.detail == "MsgVote" and {(e.member, e.term), (e.peer, e.term)} <= rivals
-            ]  # fmt: skip
+            ]
         return [event for event in found if self.term < event.term < self.won.term]

@@ -294,9 +294,15 @@ def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None)
     elif etcd:
         kind, meanwhile = "not_covered", "Without a time, it cannot be compared with etcd's logs."
     return LeaseLoss(
-        utc(end.at) if loss.timed else None, _who(end), shown(loss.lease) or None, cause, sentence,
-        kind, meanwhile, (*evidence, *more),
-    )  # fmt: skip
+        utc(end.at) if loss.timed else None,
+        _who(end),
+        shown(loss.lease) or None,
+        cause,
+        sentence,
+        kind,
+        meanwhile,
+        (*evidence, *more),
+    )
 
 
 def _succeeds(acquired: LeaseLine, loss: _Loss) -> bool:
@@ -330,9 +336,10 @@ def _about_takeovers(acquired: dict[str, list[LeaseLine]], losses: list[_Loss]) 
     """Yields a note if a lease was acquired again more often than its holders logged an end."""
     ends = collections.Counter(loss.lease for loss in losses)
     silent = {
-        lease: count for lease, lines in acquired.items()
+        lease: count
+        for lease, lines in acquired.items()
         if (count := len({line.at for line in lines}) - 1 - ends[lease] - ends[""]) > 0
-    }  # fmt: skip
+    }
     if silent:
         last = max((acquired[lease][-1] for lease in silent), key=time_of)
         count = sum(silent.values())

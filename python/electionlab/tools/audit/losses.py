@@ -252,9 +252,10 @@ def _is_proven(record: ClusterLog, terms: Sequence[Term], seen: Loss, near: floa
             asked = [e for e in asked if e.at > line.at and LOOKING.search(e.detail)]
         # A ZooKeeper leader drops a slow follower and goes on, so that follower has no doubt.
         doubters = {
-            e.member or e.line for e in seen.lines
+            e.member or e.line
+            for e in seen.lines
             if line.at <= e.at < end and not record.all("slow_ack", e.at - near / 4, e.at)
-        }  # fmt: skip
+        }
         if 2 * len(doubters | {e.peer for e in asked if e.peer}) > record.size:
             return True
     return False

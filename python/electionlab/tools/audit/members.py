@@ -187,9 +187,10 @@ def _named_after_ids(events: Sequence[LogEvent], ids: dict[str, str]) -> dict[st
     return {
         match[0]: id
         for id, (match, *others) in hosts.items()
-        if id in names and not others
+        if id in names
+        and not others
         and all(address.endswith(match[2]) for address, owner in ids.items() if owner == id)
-    }  # fmt: skip
+    }
 
 
 def _authors(events: Piece) -> set[str]:

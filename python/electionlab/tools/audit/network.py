@@ -455,10 +455,11 @@ def _campaigned_unheard(case: Incident) -> bool:
     """
     heard = case.own.all("asked", case.noticed - case.slack, case.elected)
     unheard = [
-        member for member, suspicion in case.suspicions.items()
+        member
+        for member, suspicion in case.suspicions.items()
         if suspicion.at + case.timeout + case.slack
         < min((e.at for e in heard if e.peer == member), default=case.elected)
-    ]  # fmt: skip
+    ]
     return 2 * len(unheard) >= case.record.size
 
 

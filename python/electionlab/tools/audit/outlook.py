@@ -53,10 +53,11 @@ def leaderless_at_end(record: ClusterLog, lost: float | None, timeout: float) ->
         tried = max(record.log(member).events[-1].at for member in campaigns)
     # At level WARN a candidate does not log that it has found a leader.
     running = {
-        member for member, rounds in campaigns.items()
+        member
+        for member, rounds in campaigns.items()
         if any(event.kind == "candidate" for event in rounds)
         and (record.form is ZOOKEEPER or rounds[-1].at > tried - _STUCK * timeout)
-    }  # fmt: skip
+    }
     down = {m for m in record.members if m not in running and _is_down(record, m, began, tried)}
     ended = max(log.events[-1].at for log in record.logs.values())
     # The timeout may be a guess, so count the rounds too.

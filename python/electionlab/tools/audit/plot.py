@@ -49,9 +49,15 @@ def plot_changes(
             ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
         if len(changes) <= _MAX_LABELS:
             ax.text(
-                (start + end) / 2, -0.65 - 0.35 * (place % rows), change.cause, color=_RED,
-                ha="center", va="center", fontsize=style.FONT_SIZE, fontweight="bold",
-            )  # fmt: skip
+                (start + end) / 2,
+                -0.65 - 0.35 * (place % rows),
+                change.cause,
+                color=_RED,
+                ha="center",
+                va="center",
+                fontsize=style.FONT_SIZE,
+                fontweight="bold",
+            )
     if outage:
         start = max(0.0, (outage.since.timestamp() - began) * 1e3)
         ax.axvspan(start, trace.end_ms, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)

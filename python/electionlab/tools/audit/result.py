@@ -234,9 +234,15 @@ class Audit:
             png = png_of(self.plot, len(self.members))
         signs = by_member(self.warning_signs, self.members)
         page = report_of(
-            self.headline, self.remarks, self.notes, png, self.changes, signs, self.next_steps,
+            self.headline,
+            self.remarks,
+            self.notes,
+            png,
+            self.changes,
+            signs,
+            self.next_steps,
             self.lease_losses,
-        )  # fmt: skip
+        )
         path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:

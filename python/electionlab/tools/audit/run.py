@@ -171,9 +171,12 @@ def _incidents(
 
 
 def _losses(
-    record: ClusterLog, terms: list[Term], listed: list[Incident], common: Settings,
+    record: ClusterLog,
+    terms: list[Term],
+    listed: list[Incident],
+    common: Settings,
     clocks: dict[str, Clock],
-) -> Iterator[tuple[Incident, Verdict]]:  # fmt: skip
+) -> Iterator[tuple[Incident, Verdict]]:
     losses = losses_in(record, terms, listed, common.timeout)
     starts = sorted([*(loss.at for loss in losses), *(case.elected for case in listed), math.inf])
     for loss in losses:
@@ -253,9 +256,13 @@ def _is_timed(case: Incident, verdict: Verdict) -> bool:
 
 def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
     return Evidence(
-        utc(event.at), record.name(event.member), shown(event.file), event.line,
-        shown(event.text, 8000), record.short_text(event),
-    )  # fmt: skip
+        utc(event.at),
+        record.name(event.member),
+        shown(event.file),
+        event.line,
+        shown(event.text, 8000),
+        record.short_text(event),
+    )
 
 
 def _member(record: ClusterLog, member: str, clock: Clock) -> Member:

@@ -111,10 +111,11 @@ def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
     last = own[-1] if own else max(vote for vote, _ in cast)
     for leads in dict.fromkeys(vote for vote, _ in reversed(cast) if vote[0]):
         backers = {
-            line.peer for vote, line in cast
+            line.peer
+            for vote, line in cast
             if vote[4] == leads[4]
             and (vote[1] == leads[1] == last[1] or not LOOKING.search(line.detail))
-        }  # fmt: skip
+        }
         # In this vote, a server claims that it is already the leader. The claim may be stale, so
         # accept it only if a majority of the servers name the same leader.
         if 2 * len(backers) > size:

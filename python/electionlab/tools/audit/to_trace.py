@@ -42,10 +42,12 @@ class Views:
         margin = cases[0][0].timeout if cases else 1.0
         start = min(times) - margin
         recorder = Recorder(
-            _PROTOCOLS[record.form], max(1, len(record.members)),
-            {"server": record.form.name, "began": start}, messages=_MESSAGES.values(),
+            _PROTOCOLS[record.form],
+            max(1, len(record.members)),
+            {"server": record.form.name, "began": start},
+            messages=_MESSAGES.values(),
             names=[record.called(m) + NO_LOG * (m not in record.logs) for m in record.members],
-        )  # fmt: skip
+        )
         nodes = {member: node for node, member in enumerate(record.members, start=1)}
         for member in record.members:
             self._add_roles(recorder, nodes, member, start)

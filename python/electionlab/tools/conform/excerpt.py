@@ -103,9 +103,15 @@ class Excerpt:
             # flight.
             due = None if self._arrivals.get(m, 0) > e.line else _NEVER
             self._rows.add(
-                now, "send", node=node, peer=self._nodes[m.receiver], message=e.line,
-                message_kind=m.kind, fields=_fields(m), other_ns=due,
-            )  # fmt: skip
+                now,
+                "send",
+                node=node,
+                peer=self._nodes[m.receiver],
+                message=e.line,
+                message_kind=m.kind,
+                fields=_fields(m),
+                other_ns=due,
+            )
 
 
 def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _View]]:
@@ -148,9 +154,13 @@ def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _Vi
 
 def _fields(m: Message) -> dict[str, Any]:
     fields = {
-        "term": m.term, "granted" if m.kind == "VoteReply" else "accepted": m.ok, "index": m.at,
-        "log_term": m.at_term, "entries": m.entries or None, "commit": m.commit,
-    }  # fmt: skip
+        "term": m.term,
+        "granted" if m.kind == "VoteReply" else "accepted": m.ok,
+        "index": m.at,
+        "log_term": m.at_term,
+        "entries": m.entries or None,
+        "commit": m.commit,
+    }
     return {name: value for name, value in fields.items() if value is not None}
 
 

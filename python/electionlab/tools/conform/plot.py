@@ -30,15 +30,22 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
     about = {e.message.kind for e in marked.values() if e.message}
     kinds = next((kinds for kinds in (_VOTES, _ENTRIES) if about and about <= kinds), None)
     drawn = [
-        at for at, e in enumerate(excerpt.shown, start=1)
+        at
+        for at, e in enumerate(excerpt.shown, start=1)
         if not kinds or at in marked or (e.message and e.message.kind in kinds)
-    ]  # fmt: skip
+    ]
     start = max(min(drawn, default=0) - 4, 0.01)
     ax = style.axes_or_new(ax, 6.6, min(0.72 * len(excerpt.servers) + 0.4, 12))
     excerpt.trace.plot(
-        ax=ax, start_ms=start, title=title, kinds=kinds, logs=False, late_after_ms=math.inf,
-        labels="all", legend=False,
-    )  # fmt: skip
+        ax=ax,
+        start_ms=start,
+        title=title,
+        kinds=kinds,
+        logs=False,
+        late_after_ms=math.inf,
+        labels="all",
+        legend=False,
+    )
     if kinds:
         style.write_title(ax, None, f"messages drawn: only {', '.join(sorted(kinds))}")
     last = len(excerpt.shown)
@@ -53,16 +60,26 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
         colour = style.VERMILLION if refused else "black"
         ax.scatter(place, lane, s=420, facecolors="none", edgecolors=colour, lw=2, zorder=20)
         ax.annotate(
-            _caption(e), (place, lane), xytext=(0, 23), textcoords="offset points", ha="center",
-            color=colour, fontsize=style.FONT_SIZE + 1, fontweight="bold", zorder=20,
+            _caption(e),
+            (place, lane),
+            xytext=(0, 23),
+            textcoords="offset points",
+            ha="center",
+            color=colour,
+            fontsize=style.FONT_SIZE + 1,
+            fontweight="bold",
+            zorder=20,
             bbox={"facecolor": "white", "edgecolor": "none", "pad": 1},
-        )  # fmt: skip
+        )
     for begin, end in timeline.split_brain_spans(excerpt.trace):
         if end > start:
             style.write(
-                ax, max(begin, start) + 0.2, len(excerpt.servers) - 0.55, "two leaders",
+                ax,
+                max(begin, start) + 0.2,
+                len(excerpt.servers) - 0.55,
+                "two leaders",
                 color=style.VERMILLION,
-            )  # fmt: skip
+            )
     roles = {span.role for span in timeline.role_spans(excerpt.trace) if span.end_ms > start}
     entries = [style.role_entry(role) for role in style.ROLES if role in roles - {"down"}]
     style.show_legend(ax, entries, columns=4)

@@ -465,12 +465,17 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     lines = [e.line for e in record.events if e.kind != "reset"]
     unread = record.unread.commonest()
     about: dict[str, Any] = {
-        "kinds": coverage.kinds(record), "unchecked": coverage.unchecked(record, missing),
+        "kinds": coverage.kinds(record),
+        "unchecked": coverage.unchecked(record, missing),
         "unread_lines": sum(group.count for group in unread),
         "unread": tuple(unread[:_UNREAD_KEPT]),
-        "events": len(lines), "format": record.format, "missing": missing, "_record": record,
-        "assumption": _assumption(record, asked, found), "warnings": liveness.warnings(record),
-    }  # fmt: skip
+        "events": len(lines),
+        "format": record.format,
+        "missing": missing,
+        "_record": record,
+        "assumption": _assumption(record, asked, found),
+        "warnings": liveness.warnings(record),
+    }
     if broken is None:
         replayed = missing == "nothing" and record.replayable
         if doubt := doubt or _too_little_read(record, replayed):
@@ -492,6 +497,12 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         if number in (broken.earlier, broken.line, *broken.also)
     }
     return Conformance(
-        verdict="invalid", event=lines.index(broken.line), line=broken.line, rule=broken.rule,
-        sentence=sentence, protects=RULES[broken.rule], evidence=evidence, **about,
-    )  # fmt: skip
+        verdict="invalid",
+        event=lines.index(broken.line),
+        line=broken.line,
+        rule=broken.rule,
+        sentence=sentence,
+        protects=RULES[broken.rule],
+        evidence=evidence,
+        **about,
+    )

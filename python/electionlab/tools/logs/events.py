@@ -92,11 +92,17 @@ class Rule:
             found[name] = found.get(name) or line.field(keys)
         term = found.get("term", "")
         return LogEvent(
-            self.kind, line.at, found.get("member", ""), found.get("peer", ""),
+            self.kind,
+            line.at,
+            found.get("member", ""),
+            found.get("peer", ""),
             int(term[:18]) if term.isdecimal() else int(found.get("zxid", "0"), 16) >> 32,
             duration(found["span"]) if "span" in found else 0.0,
-            found.get("detail", ""), line.coarse, line.zoned, line.source,
-        )  # fmt: skip
+            found.get("detail", ""),
+            line.coarse,
+            line.zoned,
+            line.source,
+        )
 
 
 _CAPTURES = {

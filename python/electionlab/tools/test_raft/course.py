@@ -226,10 +226,16 @@ def _compile(go: str, scratch: Path, program: Path) -> list[str]:
 def _go(go: str, folder: Path, *arguments: str) -> str:
     try:
         done = subprocess.run(
-            [go, *arguments], cwd=folder, stdin=subprocess.DEVNULL, capture_output=True,
+            [go, *arguments],
+            cwd=folder,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
             env={"GOGC": "400", **os.environ, **golang.SETTINGS, "GO111MODULE": "on"},
-            encoding="utf-8", errors="replace", timeout=_BUILD_TIMEOUT_S, check=False,
-        )  # fmt: skip
+            encoding="utf-8",
+            errors="replace",
+            timeout=_BUILD_TIMEOUT_S,
+            check=False,
+        )
     except subprocess.TimeoutExpired:
         text = f"Go did not finish building the solution within {_BUILD_TIMEOUT_S:g} s"
         raise ProgramError("build", text) from None

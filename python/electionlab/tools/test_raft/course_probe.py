@@ -160,10 +160,14 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
     """
     notes = []
     with contextlib.ExitStack() as stack:
-        run = _Run({
-            node: stack.enter_context(contextlib.closing(Process(list(command), env, 10.0, 1000)))
-            for node in _NODES
-        })  # fmt: skip
+        run = _Run(
+            {
+                node: stack.enter_context(
+                    contextlib.closing(Process(list(command), env, 10.0, 1000))
+                )
+                for node in _NODES
+            }
+        )
         try:
             run.play()
         except ProgramError as error:
@@ -208,9 +212,12 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
         methods.setdefault(method, []).append({**reading, "when": dict(when)})
         notes += _missing(method, reading, election_only)
     return {
-        "election_only": election_only, "renumbered": renumbered, "methods": methods,
-        "restarts": restarts, "notes": list(dict.fromkeys(notes)),
-    }  # fmt: skip
+        "election_only": election_only,
+        "renumbered": renumbered,
+        "methods": methods,
+        "restarts": restarts,
+        "notes": list(dict.fromkeys(notes)),
+    }
 
 
 def _find_entries(run: _Run) -> tuple[str | None, dict[str, Fields]]:

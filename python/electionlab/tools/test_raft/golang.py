@@ -37,9 +37,13 @@ def compiler() -> tuple[str, str]:
     if go is None:
         raise NotInstalledError(f"Go is not on the PATH. {remedy}")
     done = subprocess.run(
-        [go, "version"], env=os.environ | SETTINGS, stdin=subprocess.DEVNULL,
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        [go, "version"],
+        env=os.environ | SETTINGS,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     match = re.search(r"\bgo((\d+)\.(\d+)\S*)", done.stdout)
     if match is None:
         raise NotInstalledError(f"{go} does not report a Go version. {remedy}")

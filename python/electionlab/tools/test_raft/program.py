@@ -151,10 +151,13 @@ class Program(UserProtocol):
     ) -> dict[str, Any]:
         require_processes()
         return {
-            "op": "start", "now_ms": now_ms, "node": node, "nodes": self.nodes,
+            "op": "start",
+            "now_ms": now_ms,
+            "node": node,
+            "nodes": self.nodes,
             "seed": random.Random(seed + node).getrandbits(31),
             "stored": stored.answer["store"] if stored else None,
-        }  # fmt: skip
+        }
 
     def _judge_last_step(self, history: History) -> None:
         """Sets the violation of a new history."""

@@ -357,11 +357,12 @@ class _Test:
         what, _, output = history.step.crash.partition("\n")
         before = len(Story(outcome.cluster.history).lines)
         return found | {
-            "rule": broken.rule, "output": output,
+            "rule": broken.rule,
+            "output": output,
             "sentence": what or story.violation(),
             "steps": tuple(story.sentences),
             "steps_before": before if before > len(story.lines) else None,
-        }  # fmt: skip
+        }
 
     def misbehaviour(self, error: ProgramError) -> dict[str, Any]:
         """Returns the verdict for a program that could not be built, or failed to answer."""
@@ -406,9 +407,13 @@ class _Test:
             for rule, why in self._unchecked.items()
         }
         return {
-            "runs": self._runs, "missed": {name: dict(n) for name, n in self._missed.items()},
-            "totals": dict(self._totals), "unchecked": gaps,
-            "notes": tuple(self._notes), "warnings": tuple(warnings),
-            "repeatable": self._repeatable, "election_only": self.election_only,
+            "runs": self._runs,
+            "missed": {name: dict(n) for name, n in self._missed.items()},
+            "totals": dict(self._totals),
+            "unchecked": gaps,
+            "notes": tuple(self._notes),
+            "warnings": tuple(warnings),
+            "repeatable": self._repeatable,
+            "election_only": self.election_only,
             "restarts": self.restarts,
-        }  # fmt: skip
+        }

@@ -116,9 +116,13 @@ def test_api_server_outages_depose_the_expected_share_of_leaders(
     outage: str, length_ms: int, slow_ms: Any, share: float
 ) -> None:
     row = default_row(
-        "kubernetes", api_outage=outage, api_outage_ms=length_ms, api_slow_ms=slow_ms,
-        api_outages_per_hour=1 / 720, trials=2000,
-    )  # fmt: skip
+        "kubernetes",
+        api_outage=outage,
+        api_outage_ms=length_ms,
+        api_slow_ms=slow_ms,
+        api_outages_per_hour=1 / 720,
+        trials=2000,
+    )
     assert row.needless_by_cause["api"] == pytest.approx(share, abs=0.1)
     assert row.writes_per_minute.value == pytest.approx(30, rel=0.01)
 

@@ -66,10 +66,12 @@ def test_a_follower_that_missed_a_leader_does_not_name_the_one_before(tmp_path: 
         (9, "raft.node: a lost leader b at term 3"),
         (10, "a [term: 3] received a MsgVote message with higher term from b [term: 5]"),
         (10, "a became follower at term 5"),
-        (10, "a [logterm: 2, index: 5, vote: 0] cast MsgVote for b [logterm: 4, index: 6] "
-             "at term 5"),
+        (
+            10,
+            "a [logterm: 2, index: 5, vote: 0] cast MsgVote for b [logterm: 4, index: 6] at term 5",
+        ),
         (10.1, "raft.node: a elected leader b at term 5"),
-    ]  # fmt: skip
+    ]
     assert changes(tmp_path, a=a)[-1] == (None, "b")
 
 

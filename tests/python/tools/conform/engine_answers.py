@@ -101,10 +101,15 @@ def _appends(
 ) -> tuple[bool, int, int] | None:
     cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries(log))
     reply = _deliver(
-        cluster, "AppendEntries", 2, 1, term=2, commit=commit,
+        cluster,
+        "AppendEntries",
+        2,
+        1,
+        term=2,
+        commit=commit,
         previous={"term": 2 if previous else 0, "index": previous},
         entries=_entries([2] * (end - previous)),
-    )  # fmt: skip
+    )
     node = cluster.node(1)
     changed = tuple(entry.term for entry in node.log or ()) != log
     return (changed, reply["index"], node["commit_index"]) if reply["success"] else None
@@ -152,9 +157,13 @@ def _holds(invariant: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> boo
     cluster = _prepared(RaftLog(2), 1, current_term=1)
     for node, (role, term, log, commit) in enumerate(nodes, start=1):
         cluster.set_state(
-            node, role=role, leader=node * (role == "leader"), current_term=term,
-            log=_entries(log), commit_index=commit,
-        )  # fmt: skip
+            node,
+            role=role,
+            leader=node * (role == "leader"),
+            current_term=term,
+            log=_entries(log),
+            commit_index=commit,
+        )
     return all(violation["invariant"] != invariant for violation in cluster.violations)
 
 
@@ -187,10 +196,14 @@ def may_commit(commit: int, last: int) -> bool:
 
 def _leader(established: bool, changing: bool) -> Cluster:
     return _prepared(
-        RaftLog(3, reads="unchecked"), 1, role="leader", current_term=2, log=_entries([1, 2, 2]),
+        RaftLog(3, reads="unchecked"),
+        1,
+        role="leader",
+        current_term=2,
+        log=_entries([1, 2, 2]),
         commit_index=1 + established,
         configurations=[{"index": 3 * changing, "members": {"voters": [1, 2]}}],
-    )  # fmt: skip
+    )
 
 
 @_cached
@@ -295,7 +308,9 @@ class Quorums(NamedTuple):
         """Whether the voters may change from ``before`` to ``after`` in a single step."""
         old, new = self._members(before), self._members(after)
         cluster, _, _ = self._prepared(
-            self.servers[0], before, log=[{"term": 1, "members": new}],
+            self.servers[0],
+            before,
+            log=[{"term": 1, "members": new}],
             configurations=[{"members": old}, {"index": 1, "members": new}],
-        )  # fmt: skip
+        )
         return all(v["invariant"] != "one_configuration_at_a_time" for v in cluster.violations)

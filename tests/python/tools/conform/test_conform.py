@@ -384,9 +384,12 @@ def test_a_double_vote_is_found_among_labels(labels: list[Any], judge: Judge) ->
     header, *rows = map(json.loads, list(cluster.trace.file_lines())[:-1])
     header["rows"] += 1
     vote = {key: rows[-1][key] for key in ("step", "time_ns")} | {
-        "kind": "note", "node": voter, "epoch": 1, "note": "grants_vote",
+        "kind": "note",
+        "node": voter,
+        "epoch": 1,
+        "note": "grants_vote",
         "fields": {"candidate": other, "term": 1},
-    }  # fmt: skip
+    }
     verdict = judge([json.dumps(row) for row in (header, *rows, vote)])
     assert verdict.rule == "one_vote_per_term"
     assert f"server {voter}" in str(verdict).lower()

@@ -251,8 +251,11 @@ def test_hashicorps_lines_need_no_pattern(judge: Any) -> None:
         return [f"2026-03-01T10:00:01.162Z [INFO]  {event}" for event in events]
 
     pre_vote = lines('b: entering candidate state: node="Node at b [Candidate]" term=2')
-    won = lines("a: voting for self: term=2 id=a", "a: vote granted: from=b term=2 tally=2",
-                "a: election won: term=2 tally=2")  # fmt: skip
+    won = lines(
+        "a: voting for self: term=2 id=a",
+        "a: vote granted: from=b term=2 tally=2",
+        "a: election won: term=2 tally=2",
+    )
     assert judge(*pre_vote, *won).verdict == "valid"
     assert judge(*won, *lines("c: election won: term=2 tally=2")).rule == "one_leader_per_epoch"
 

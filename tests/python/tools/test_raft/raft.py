@@ -140,10 +140,14 @@ class Raft(RaftNode):
     def send_entries(self, peer):
         prev = self.next_index[peer] - 1
         self.send(
-            peer, "AppendEntries", term=self.term, prev_log_index=prev,
-            prev_log_term=self.term_at(prev), entries=self.log[prev:],
+            peer,
+            "AppendEntries",
+            term=self.term,
+            prev_log_index=prev,
+            prev_log_term=self.term_at(prev),
+            entries=self.log[prev:],
             leader_commit=self.commit_index,
-        )  # fmt: skip
+        )
 
     def on_append_entries(self, sender, message):
         if message.term < self.term:

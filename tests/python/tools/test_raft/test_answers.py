@@ -140,8 +140,27 @@ def test_the_quick_check_in_cpp_accepts_only_what_the_full_one_leaves_unchanged(
     is_usual = functools.partial(el.Program(["none"], nodes)._replicas._is_usual, node=1)
     assert is_usual(usual) == (nodes == 3)
     missing = object()
-    values = [missing, None, True, -2, -1, 0, 1, 4, 2**62 + 1, 2**63, 0.5, 1e13, "", "RequestVote",
-              [], [{}], {}, {"a": None}, nested(MAX_NESTING)]  # fmt: skip
+    values = [
+        missing,
+        None,
+        True,
+        -2,
+        -1,
+        0,
+        1,
+        4,
+        2**62 + 1,
+        2**63,
+        0.5,
+        1e13,
+        "",
+        "RequestVote",
+        [],
+        [{}],
+        {},
+        {"a": None},
+        nested(MAX_NESTING),
+    ]
     for index, value in itertools.product(range(len(list(places(usual)))), values):
         answer = copy.deepcopy(usual)
         container, key = list(places(answer))[index]

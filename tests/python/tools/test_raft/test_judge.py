@@ -32,10 +32,13 @@ def ask(term: int, index: int = 0, last_term: int = 0) -> Body:
 
 def append(term: int, after: tuple[int, int], *entries: tuple[int, Any], commit: int = 0) -> Body:
     return {
-        "kind": "AppendEntries", "term": term, "prev_log_index": after[0],
-        "prev_log_term": after[1], "entries": [{"term": t, "value": v} for t, v in entries],
+        "kind": "AppendEntries",
+        "term": term,
+        "prev_log_index": after[0],
+        "prev_log_term": after[1],
+        "entries": [{"term": t, "value": v} for t, v in entries],
         "leader_commit": commit,
-    }  # fmt: skip
+    }
 
 
 class Run:
@@ -116,88 +119,146 @@ def rival(run: Run) -> None:
 
 Story = Callable[[Run], Any]
 BROKEN: dict[str, tuple[str, Story]] = {
-    "a second vote after a restart": ("one_vote_per_term", lambda r: (
-        r.says(3, ask(1), term=1), r.start(2, 1), r.replies(2, 3, ask(1)))),
-    "a candidate steps down and votes": ("one_vote_per_term", lambda r: (
-        r.says(3, ask(1), term=1), r.replies(3, 1, BOTH), r.replies(3, 1, ask(1)))),
+    "a second vote after a restart": (
+        "one_vote_per_term",
+        lambda r: (r.says(3, ask(1), term=1), r.start(2, 1), r.replies(2, 3, ask(1))),
+    ),
+    "a candidate steps down and votes": (
+        "one_vote_per_term",
+        lambda r: (r.says(3, ask(1), term=1), r.replies(3, 1, BOTH), r.replies(3, 1, ask(1))),
+    ),
     "a voter runs in the same term": ("one_vote_per_term", lambda r: r.says(2, ask(1, 2, 1))),
     "a restart wipes the term": ("term_never_decreases", lambda r: r.start(2, 0)),
     "the term falls": ("term_never_decreases", lambda r: r.says(2, term=0)),
     "a second leader": ("one_leader_per_epoch", lambda r: r.says(3, term=1, role="leader")),
     "a leader changes its term": ("leader_keeps_its_term", lambda r: r.says(1, term=2)),
-    "an old vote counts": ("leader_has_quorum", lambda r: (
-        r.says(2, ask(2, 2, 1), term=2), vote := r.replies(3, 2, ask(2, 2, 1)),
-        r.says(2, ask(3, 2, 1), term=3), r.gets(2, 3, vote, role="leader"))),
-    "a vote for a short log": ("vote_for_up_to_date_log", lambda r: (
-        r.says(3, ask(2), term=2), r.replies(2, 3, ask(2)))),
-    "an old leader is obeyed": ("stale_term_rejected", lambda r: (
-        rival(r), r.replies(3, 1, BOTH))),
+    "an old vote counts": (
+        "leader_has_quorum",
+        lambda r: (
+            r.says(2, ask(2, 2, 1), term=2),
+            vote := r.replies(3, 2, ask(2, 2, 1)),
+            r.says(2, ask(3, 2, 1), term=3),
+            r.gets(2, 3, vote, role="leader"),
+        ),
+    ),
+    "a vote for a short log": (
+        "vote_for_up_to_date_log",
+        lambda r: (r.says(3, ask(2), term=2), r.replies(2, 3, ask(2))),
+    ),
+    "an old leader is obeyed": ("stale_term_rejected", lambda r: (rival(r), r.replies(3, 1, BOTH))),
     "a term is not adopted": ("newer_term_adopted", lambda r: r.replies(3, 1, BOTH, term=0)),
     "a heartbeat is not checked": ("log_matching", lambda r: r.copies(1, 3, append(1, (2, 1)))),
-    "too much is acknowledged": ("log_matching", lambda r: (
-        r.replies(3, 1, BOTH, reply={"match_index": 3}))),
+    "too much is acknowledged": (
+        "log_matching",
+        lambda r: r.replies(3, 1, BOTH, reply={"match_index": 3}),
+    ),
     "an entry changes its value": ("log_matching", lambda r: r.says(1, append(1, (0, 0), (1, 9)))),
     "a log grows on its own": ("log_matching", lambda r: r.says(2, ask(2, 3, 1), term=2)),
-    "a late append cuts the log": ("acknowledged_entries_kept", lambda r: (
-        r.copies(1, 2, append(1, (0, 0), (1, 7))), r.says(2, ask(2, 1, 1), term=2))),
-    "a restart loses entries": ("acknowledged_entries_kept", lambda r: (
-        r.start(2, 1), r.says(2, ask(2), term=2))),
-    "a restart loses committed entries": ("no_committed_entry_lost", lambda r: (
-        r.applies(1, (1, 7)), r.start(1, 1, last_log_index=0))),
+    "a late append cuts the log": (
+        "acknowledged_entries_kept",
+        lambda r: (r.copies(1, 2, append(1, (0, 0), (1, 7))), r.says(2, ask(2, 1, 1), term=2)),
+    ),
+    "a restart loses entries": (
+        "acknowledged_entries_kept",
+        lambda r: (r.start(2, 1), r.says(2, ask(2), term=2)),
+    ),
+    "a restart loses committed entries": (
+        "no_committed_entry_lost",
+        lambda r: (r.applies(1, (1, 7)), r.start(1, 1, last_log_index=0)),
+    ),
     "a leader cuts its log": ("leader_append_only", lambda r: r.says(1, last_log_index=1)),
     "a follower sends entries": ("message_matches_state", lambda r: r.says(2, BOTH)),
     "a wrong previous term": ("message_matches_state", lambda r: r.says(1, append(1, (2, 0)))),
-    "a commit without a majority": ("commit_has_quorum", lambda r: (
-        r.says(1, append(1, (2, 1), (1, 9), commit=3)))),
+    "a commit without a majority": (
+        "commit_has_quorum",
+        lambda r: r.says(1, append(1, (2, 1), (1, 9), commit=3)),
+    ),
     "Figure 8": ("commit_in_own_term", lambda r: (old_entry(r), r.says(1, commit_index=3))),
-    "a follower commits early": ("commit_follows_leader", lambda r: (
-        r.says(1, third := append(1, (2, 1), (1, 9))), r.replies(2, 1, third, commit_index=3))),
+    "a follower commits early": (
+        "commit_follows_leader",
+        lambda r: (
+            r.says(1, third := append(1, (2, 1), (1, 9))),
+            r.replies(2, 1, third, commit_index=3),
+        ),
+    ),
     "a commit beyond the log": ("commit_within_log", lambda r: r.says(3, commit_index=1)),
-    "the commit index falls": ("commit_never_decreases", lambda r: (
-        r.says(1, commit_index=2), r.says(1, commit_index=1))),
+    "the commit index falls": (
+        "commit_never_decreases",
+        lambda r: (r.says(1, commit_index=2), r.says(1, commit_index=1)),
+    ),
     "a wrong value": ("state_machine_safety", lambda r: r.applies(2, (1, 8))),
     "a gap": ("applied_in_order", lambda r: r.applies(1, (2, 8))),
     "an entry is applied twice": ("applied_in_order", lambda r: r.applies(1, (1, 7), (1, 7))),
-}  # fmt: skip
+}
 ALLOWED: dict[str, Story] = {
     "a deposed leader applies late, and sends an old heartbeat": lambda r: (
-        rival(r), r.says(1, append(1, (2, 1), commit=2), term=2, role="follower"),
-        r.applies(1, (1, 7), (2, 8))),
+        rival(r),
+        r.says(1, append(1, (2, 1), commit=2), term=2, role="follower"),
+        r.applies(1, (1, 7), (2, 8)),
+    ),
     "a restarted node applies again, or goes on": lambda r: (
-        r.applies(1, (1, 7)), r.start(1, 1), r.applies(1, (1, 7)), r.start(1, 1),
-        r.applies(1, (2, 8))),
+        r.applies(1, (1, 7)),
+        r.start(1, 1),
+        r.applies(1, (1, 7)),
+        r.start(1, 1),
+        r.applies(1, (2, 8)),
+    ),
     "an old request for votes is repeated": lambda r: (
-        r.says(3, ask(1), term=1), r.replies(3, 1, BOTH), r.says(3, ask(1)),
-        r.says(3, ask(2, 2, 1), ask(1), term=2)),
+        r.says(3, ask(1), term=1),
+        r.replies(3, 1, BOTH),
+        r.says(3, ask(1)),
+        r.says(3, ask(2, 2, 1), ask(1), term=2),
+    ),
     "a no-op shows only in the next election": lambda r: r.elects(1, 2, ask(2, 3, 1)),
     "a no-op is not applied": lambda r: (
         r.copies(1, 2, append(1, (2, 1), (1, None), (1, 9))),
-        r.applies(1, (1, 7), (2, 8), (4, 9))),
+        r.applies(1, (1, 7), (2, 8), (4, 9)),
+    ),
     "an entry that was never sent is lost": lambda r: (
-        r.says(1, last_log_index=3), r.start(1, 1), r.says(2, ask(2, 2, 1), term=2),
-        r.replies(1, 2, ask(2, 2, 1))),
+        r.says(1, last_log_index=3),
+        r.start(1, 1),
+        r.says(2, ask(2, 2, 1), term=2),
+        r.replies(1, 2, ask(2, 2, 1)),
+    ),
     "a crash undoes a write": lambda r: (
-        r.says(3, store="a"), r.says(3, ask(1), term=1, store="b"), r.start(3, 0, "a"),
-        r.replies(3, 1, ask(1))),
+        r.says(3, store="a"),
+        r.says(3, ask(1), term=1, store="b"),
+        r.start(3, 0, "a"),
+        r.replies(3, 1, ask(1)),
+    ),
     "a refusal's term is not stored": lambda r: (r.replies(3, 1, ask(1), False), r.start(3, 0)),
     "a reply has the term from before the request": lambda r: (
         r.says(2, ask(2, 2, 1), term=2),
-        r.gets(2, 3, r.replies(3, 2, ask(2, 2, 1), reply={"term": 0}), role="leader")),
+        r.gets(2, 3, r.replies(3, 2, ask(2, 2, 1), reply={"term": 0}), role="leader"),
+    ),
     "a follower drops what its leader lacks": lambda r: (
-        rival(r), r.says(2, append(2, (2, 1))), r.replies(1, 2, append(2, (2, 1))),
-        r.says(1, ask(3, 2, 1), term=3)),
+        rival(r),
+        r.says(2, append(2, (2, 1))),
+        r.replies(1, 2, append(2, (2, 1))),
+        r.says(1, ask(3, 2, 1), term=3),
+    ),
     "an old entry that all nodes have is committed": lambda r: (
-        old_entry(r), r.copies(1, 3, append(2, (0, 0), (1, 7), (1, 8), (1, 9))),
-        r.says(1, commit_index=3)),
+        old_entry(r),
+        r.copies(1, 3, append(2, (0, 0), (1, 7), (1, 8), (1, 9))),
+        r.says(1, commit_index=3),
+    ),
     "a pre-vote is a RequestVote of the next term": lambda r: (
-        r.says(2, ask(2, 2, 1), role="candidate"), r.replies(3, 2, ask(2, 2, 1), term=0)),
+        r.says(2, ask(2, 2, 1), role="candidate"),
+        r.replies(3, 2, ask(2, 2, 1), term=0),
+    ),
     "a late request of the winner is granted": lambda r: (
-        r.replies(2, 1, ask(1)), r.replies(3, 1, BOTH), r.replies(3, 1, ask(1))),
+        r.replies(2, 1, ask(1)),
+        r.replies(3, 1, BOTH),
+        r.replies(3, 1, ask(1)),
+    ),
     "step 5 of Figure 2 lowers the commit index": lambda r: (
-        r.says(1, one := append(1, (2, 1), commit=1)), r.replies(2, 1, one, commit_index=1),
-        r.says(1, early := append(1, (0, 0), commit=2)), r.replies(2, 1, early, commit_index=0)),
+        r.says(1, one := append(1, (2, 1), commit=1)),
+        r.replies(2, 1, one, commit_index=1),
+        r.says(1, early := append(1, (0, 0), commit=2)),
+        r.replies(2, 1, early, commit_index=0),
+    ),
     "terms are skipped": lambda r: r.elects(2, 3, ask(10, 2, 1)),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("name", BROKEN)

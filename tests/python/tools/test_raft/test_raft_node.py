@@ -21,9 +21,12 @@ def talk(handlers: str, *requests: dict[str, Any]) -> tuple[list[Any], str, int]
     body = textwrap.indent(textwrap.dedent(handlers), "    ")
     code = f"import sys\nfrom electionlab.raft_node import RaftNode\nclass N(RaftNode):\n{body}\n"
     done = subprocess.run(
-        [sys.executable, "-c", code + "N.run()"], input="\n".join(map(json.dumps, requests)),
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        [sys.executable, "-c", code + "N.run()"],
+        input="\n".join(map(json.dumps, requests)),
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     return [json.loads(line) for line in done.stdout.splitlines()], done.stderr, done.returncode
 
 
@@ -48,8 +51,12 @@ def test_a_later_change_alters_neither_the_disk_nor_a_message() -> None:
     assert first["send"] == [{"to": 1, "message": hello}]
     applied = [{"index": 1, "value": 17}]
     assert second == {
-        "role": "leader", "term": 3, "commit_index": 1, "wake_ms": None, "apply": applied,
-    }  # fmt: skip
+        "role": "leader",
+        "term": 3,
+        "commit_index": 1,
+        "wake_ms": None,
+        "apply": applied,
+    }
 
 
 def test_timers_end_once_and_in_order_unless_cancelled() -> None:

@@ -163,11 +163,16 @@ class _Reader:
         fields, time = row["event"], row.get("ts")
         name, state = fields["name"], fields.get("state") or {}
         e = RaftEvent(
-            line, self._name(fields["nid"]), _EVENTS.get(name, "state"),
-            time if isinstance(time, (int, float)) else None, number(state, "term"),
-            _ROLES.get(fields.get("role")), self._name(state["vote"]) if "vote" in state else None,
-            number(state, "commit"), number(fields, "log"),
-        )  # fmt: skip
+            line,
+            self._name(fields["nid"]),
+            _EVENTS.get(name, "state"),
+            time if isinstance(time, (int, float)) else None,
+            number(state, "term"),
+            _ROLES.get(fields.get("role")),
+            self._name(state["vote"]) if "vote" in state else None,
+            number(state, "commit"),
+            number(fields, "log"),
+        )
         if e.server == NOBODY:
             raise ValueError("nid='0': must be the id of a server")
         new, old = fields.get("conf") or ((), ())

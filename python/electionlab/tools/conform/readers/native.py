@@ -297,12 +297,17 @@ class _Reader:
         entries = fields.get("entries", fields.get("applied", ()))
         ok = fields.get("granted", fields.get("success"))
         m = Message(
-            kind, e.server if sends else peer, peer if sends else e.server, term,
-            None if ok is None else bool(ok), number(fields if "index" in fields else end, "index"),
-            number(end, "term"), len(entries),
+            kind,
+            e.server if sends else peer,
+            peer if sends else e.server,
+            term,
+            None if ok is None else bool(ok),
+            number(fields if "index" in fields else end, "index"),
+            number(end, "term"),
+            len(entries),
             len(entries) if "applied" in fields else number(fields, "commit"),
             number(row, "message"),
-        )  # fmt: skip
+        )
         e.kind, e.message, e.durable = "send" if sends else "receive", m, kind in self._durable
         if not sends:
             if m.number not in self._sent:
