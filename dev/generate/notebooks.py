@@ -8,12 +8,10 @@
 Text must match exactly. For images, only their number, format and stated size must match, because
 their bytes change with the version of matplotlib and with the fonts.
 
-Each notebook runs in an empty folder, as it does for a student. Three tags of code cells matter:
+Each notebook runs in an empty folder, as it does for a student. Two tags of code cells matter:
 
 - Give the tag "answer" to a cell whose output answers the question above it. Its saved output is
   folded, so a reader sees it only after a click.
-- Give the tag "server" to a cell that uses a real etcd, and that does nothing where there is none.
-  This script leaves such a notebook out, and fails, if it finds no etcd.
 - This script gives the tag "widget" to a cell that shows one, and keeps the cell's still picture.
   `dev/generate/screenshots.py --notebooks` takes these pictures.
 """
@@ -37,8 +35,6 @@ import nbformat
 from nbclient import NotebookClient
 from nbformat import NotebookNode
 from PIL import Image
-
-import electionlab as el
 
 FOLDER = Path(__file__).resolve().parents[2] / "notebooks"
 #: Seconds that a cell may take on a slow or busy machine; whole notebooks need a few.
@@ -65,13 +61,6 @@ def main() -> int:
     for path in paths:
         start = time.monotonic()
         committed = read(path)
-        try:
-            if uses_a_server(committed):
-                el.real.EtcdCluster()  # only looks for the program
-        except el.real.NotInstalledError as error:
-            print(f"{path.name}: left out: {error}", flush=True)
-            failed += 1
-            continue
         done = execute(committed)
         took = f"{time.monotonic() - start:.1f} s"
         if given.write:
@@ -133,7 +122,7 @@ def execute(notebook: NotebookNode) -> NotebookNode:
 def drop_widgets(cell: NotebookNode) -> None:
     """Removes a code cell's progress bars and widgets, which live only as long as their kernel."""
     cell.outputs = [output for output in cell.outputs if not _is_progress(output)]
-    cell.metadata.tags = [tag for tag in ("answer", "server") if has_tag(cell, tag)]
+    cell.metadata.tags = ["answer"] if has_tag(cell, "answer") else []
     for output in cell.outputs:
         if "application/vnd.jupyter.widget-view+json" in output.get("data", {}):
             output.data = {"text/plain": CAPTION}
@@ -142,10 +131,6 @@ def drop_widgets(cell: NotebookNode) -> None:
 
 def has_tag(cell: NotebookNode, tag: str) -> bool:
     return tag in cell.metadata.get("tags", [])
-
-
-def uses_a_server(notebook: NotebookNode) -> bool:
-    return any(has_tag(cell, "server") for cell in notebook.cells)
 
 
 def is_still(output: NotebookNode) -> bool:

@@ -28,15 +28,10 @@ each_notebook = pytest.mark.parametrize("path", PATHS, ids=lambda p: p.stem)
 
 @each_notebook
 def test_a_students_copy_alone_in_a_folder_reproduces_the_committed_outputs(
-    path: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    path: Path,
 ) -> None:
-    # This student has no etcd. tests/servers/test_notebooks.py compares the cells that use one.
-    monkeypatch.setenv("ELECTIONLAB_ETCD", str(tmp_path / "missing"))
     done = notebooks.execute(nbformat.reads(student_copy(path), 4))
     committed = notebooks.read(path)
-    for old, new in zip(committed.cells, done.cells, strict=True):
-        if notebooks.has_tag(old, "server"):
-            new.outputs = old.outputs
     assert notebooks.differences(committed, done) == []
     # Writing the notebook again would keep its tags and its still pictures.
     for old, new in zip(committed.cells, done.cells, strict=True):

@@ -116,9 +116,7 @@ def test_a_typing_mistake_costs_no_hint_and_is_told_the_form(
     [
         ("5.3", [0.14, 0.143, 0.142, Fraction(1, 7), np.float32(1 / 7)], [1 / 6, 1 / 8, 0.15]),
         ("10.1", [9500, 9510, 9514, 9514.6, 9515], [9000, 9520, 9600]),
-        ("11.2", [4, 4.0, math.log(10_000, 10)], [3, 3.9, 5]),
         ("13.2", [0.16, 0.161, Decimal("0.1611")], [0.15, 0.17, 3.84 / 20]),
-        ("19.2", [25, 25.9, 25.92, 26], [2.6, 24, 27]),
         ("21.1", [220, 222, 222.2], [210, 230, 9.3]),
         ("2.1", [31, 31.0, np.int64(31)], [30, 32]),
         ("4.1", [(4, 2, 1), {1, 2, 4}, np.array([1, 2, 4])], [[], range(1, 6)]),
@@ -176,24 +174,15 @@ REFUTED = {
     "12.3": lambda _: True,
     "13.1": 32,
     "13.3": el.Raft(5, election_timeout_ms=(500, 900)),
-    "14.1": [],
-    "14.2": {},
-    "14.3": ["ring"],
     "15.1": ["e"],
     "15.2": [],
     "15.3": lambda *_: True,
     "16.1": [3],
     "16.2": [[1, 1], [1], [1]],
-    "17.1": [],
-    "17.2": [4, 5],
-    "18.1": "member3",
-    "18.2": 3,
-    "19.1": 10,
     "21.2": el.Raft(5, election_timeout_ms=(200, 350)),
 }
 #: These ask for a statistic, a formula or the absence of a run. Their feedback has the numbers.
-MEASURED = {"3.2", "5.1", "5.3", "11.1", "11.2", "11.3", "12.2", "13.2", "19.2", "20.1", "20.2",
-            "21.1"}  # fmt: skip
+MEASURED = {"3.2", "5.1", "5.3", "12.2", "13.2", "21.1"}
 
 
 @pytest.mark.slow
@@ -253,10 +242,10 @@ def notebook(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
 @pytest.mark.slow
 def test_a_notebook_gets_a_picture_or_the_debugger(notebook: list[Any]) -> None:
-    for name in ("4.1", "6.2", "18.2", "4.4"):
+    for name in ("4.1", "6.2", "4.4"):
         exercises.check(name, REFUTED[name])
     *pictures, debugger = notebook
-    assert [picture["text/html"][:4] for picture in pictures] == ["<img"] * 3
+    assert [picture["text/html"][:4] for picture in pictures] == ["<img"] * 2
     assert len(debugger.bookmarks) == len(exercises.last_run()) == 6
 
 
