@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs electionlab into .venv, with everything that a fresh machine lacks, and runs the demo. The
-# demo writes its files to out/. Arguments go to the demo: dev/demo.sh --full.
+# demo writes its files to out/. Arguments go to the demo: dev/demo.sh --seed 3.
 users_folder=$PWD users_path=$PATH  # setup.sh changes both
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 

@@ -1,8 +1,7 @@
-"""The command `demo`, which shows three experiments on one screen. It needs no extra."""
+"""The command `demo`, which shows three experiments on one screen."""
 
 from __future__ import annotations
 
-import importlib.util
 import math
 import shutil
 import sys
@@ -72,7 +71,7 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
         tell_timeouts(trials, threads),
     )
 
-    failures = [name for name in PROTOCOLS if not as_expected(*fail_over(name, seed=seed))]
+    failures = [name for name in PROTOCOLS if not as_expected(fail_over(name, seed=seed))]
     if failures:
         print(f"\nThese protocols did NOT elect a leader as expected: {', '.join(failures)}.")
     else:
@@ -81,7 +80,7 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
         f"Open {_short(out / 'election.html')} in a browser, and click a node to crash it. Then:",
         (f"{purpose:<15} {step}" for purpose, step in next_steps(out).items()),
     )
-    return cluster.agreed and not cluster.violations and not failures
+    return as_expected(cluster) and not failures
 
 
 def _print_part(heading: str, lines: Iterable[str]) -> None:
@@ -167,34 +166,20 @@ def _duration(ms: float) -> str:
     return f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1000:.0f} s"
 
 
-def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
-    """Elects a leader among five nodes. If the protocol supports failover, crashes that leader.
-
-    Returns:
-        The cluster, and one text per election with its winner, duration and message count.
-    """
+def fail_over(name: str, *, seed: int) -> Cluster:
+    """Elects a leader among five nodes. If the protocol supports failover, elects its successor."""
     protocol = comparable(name, 5, TIMEOUT_MS)
     cluster = Cluster(protocol, seed=seed)
-    elections: list[str] = []
-    for crash in (False, True) if protocol.about["fails_over"] else (False,):
-        if crash:
-            cluster.run_for(1000.0)
-        began, before = cluster.now, cluster.metrics["messages"]["sent"]
-        if crash:
-            cluster.crash("leader")
-        leader = cluster.run_until_leader(DEADLINE_MS, agreed=True)
-        if isinstance(leader, NoLeader):
-            return cluster, [*elections, "nobody"]
-        sent = cluster.metrics["messages"]["sent"] - before
-        elections.append(
-            f"node {leader.node} after {cluster.now - began:6.1f} ms, {sent:3} messages"
-        )
-    return cluster, elections
+    if cluster.run_until_leader(DEADLINE_MS, agreed=True) and protocol.about["fails_over"]:
+        cluster.run_for(1000.0)
+        cluster.crash("leader")
+        cluster.run_until_leader(DEADLINE_MS, agreed=True)
+    return cluster
 
 
-def as_expected(cluster: Cluster, elections: list[str]) -> bool:
-    """Whether every election of `fail_over` found a leader, and no invariant was violated."""
-    return elections[-1] != "nobody" and not cluster.violations
+def as_expected(cluster: Cluster) -> bool:
+    """Whether the live nodes agree on a leader, and no invariant was violated."""
+    return cluster.agreed and not cluster.violations
 
 
 # --- the next steps -------------------------------------------------------------------------------
@@ -204,17 +189,13 @@ def next_steps(out: Path) -> dict[str, str]:
     """Returns shell commands by their purpose. They work in the current folder and environment."""
     python = _program("python") or system.shell_word(sys.executable)
     lab = _program("electionlab") or f"{python} -m electionlab"
-    steps = {
+    return {
         "script it": f"{python} {_short(out / 'first.py')}",
         "teach it": f"{lab} show stories --html {_short(out / 'stories.html')}",
         "notebooks": f"{lab} course {_short(out / 'notebooks')}",
         "your cluster": f"{lab} audit --example",
-        "your own Raft": f"{lab} conform --example",
-        "every event": f"{lab} demo --full",
+        "your own Raft": f"{lab} test-raft --example",
     }
-    if not all(map(importlib.util.find_spec, ("matplotlib", "pandas"))):
-        steps["every event"] += '  # after: pip install "electionlab[plot,sweep]"'
-    return steps
 
 
 def _program(name: str) -> str | None:

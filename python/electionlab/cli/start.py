@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import difflib
 import json
-import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Annotated, Any
@@ -79,14 +78,6 @@ FaultOptions = Annotated[
 
 def demo(
     *,
-    full: Annotated[
-        bool,
-        typer.Option(
-            "--full",
-            help="Print every event, every protocol, the textbooks' examples and all of Figure 16, "
-            "and save plots. Needs the extras plot and sweep.",
-        ),
-    ] = False,
     out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for the files.")] = Path("out"),
     seed: Seed = 7,
     trials: Annotated[int, typer.Option(help="Trials per curve of Figure 16.")] = 1000,
@@ -100,16 +91,12 @@ def demo(
     \b
     Examples:
       electionlab demo
-      electionlab demo --full --out plots/
+      electionlab demo --seed 3 --out first_steps/
     """  # noqa: D301
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     trials = whole_number("trials", trials, 1, 100_000_000)
     threads = whole_number("threads", threads, 0, 1024)
-    if full:
-        os.environ.setdefault("MPLBACKEND", "Agg")
-        from electionlab.cli.full_demo import run_full_demo as run_demo
-    else:
-        from electionlab.cli.demo import run_demo
+    from electionlab.cli.demo import run_demo
 
     raise typer.Exit(0 if run_demo(out, seed=seed, trials=trials, threads=threads) else 1)
 
