@@ -82,7 +82,7 @@ def checker() -> None:
 
 def measured() -> None:
     keep("advice_accuracy", advice_accuracy.plot())
-    keep("split_votes", example("guides/sweeps.md", "split_votes.png")["ax"])
+    keep("split_votes", example("reference/sweeps.md", "split_votes.png")["ax"])
     keep("advice", example("guides/operators.md", "el.advise(")["advice"].plot())
     command("study detectors --plot docs/images/detectors.png")
     command("study fig16 --plot docs/images/fig16.png")

@@ -9,7 +9,7 @@ experiment is an immutable value with named parameters. To vary one of them in a
     leader_crash(at=0.5)
 
 A `custom` experiment runs in Python, and all others run inside the C++ engine.
-docs/guides/sweeps.md says what each one measures.
+docs/reference/sweeps.md says what each one measures.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Scenarios, which describe a run as text with one directive on each line.
 
-``docs/guides/stepping.md`` lists the directives.
+``docs/reference/stepping.md`` lists the directives.
 """
 
 from __future__ import annotations

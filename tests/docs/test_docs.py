@@ -83,8 +83,6 @@ def test_examples_in_the_docs_run_and_print_the_documented_output(
     A block that is marked with a file name is written to that file. A block marked `sh run` is run
     as a command. With --rewrite, an output that differs is replaced.
     """
-    if path.name == "recipes.md":  # its last recipe compiles a file that another page shows
-        write_files(path.with_name("adding_a_protocol.md"))
     write_files(path)
     text = path.read_text(encoding="utf-8")
     space: dict[str, Any] = {}

@@ -305,8 +305,8 @@ def sweep_command(
         Path,
         typer.Argument(
             metavar="FILE",
-            help="A TOML file that describes a sweep (see docs/guides/sweeps.md), or the .parquet "
-            "file with the results of an earlier sweep.",
+            help="A TOML file that describes a sweep (see docs/reference/sweeps.md), or the "
+            ".parquet file with the results of an earlier sweep.",
         ),
     ],
     *,

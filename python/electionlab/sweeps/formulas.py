@@ -514,7 +514,7 @@ def _phi(point: Setting) -> float:
 
 
 #: The formulas that `electionlab.sweeps.Sweep.plot_lines` can draw, by name. Each formula predicts
-#: a measure from a point's settings, or returns NaN if it does not apply. docs/guides/sweeps.md
+#: a measure from a point's settings, or returns NaN if it does not apply. docs/reference/sweeps.md
 #: says which measure each formula predicts.
 FORMULAS: dict[str, Callable[[Setting], float]] = {
     "first_timeout": _first_timeout,

@@ -7,7 +7,7 @@
 >>> result
 Sweep(leader_crash(); 2 points over election_timeout_ms; 400 trials; seed=1)
 
-docs/guides/sweeps.md explains what can be swept, what is measured, and where it runs.
+docs/reference/sweeps.md explains what can be swept, what is measured, and where it runs.
 """
 
 from __future__ import annotations

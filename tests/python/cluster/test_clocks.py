@@ -10,7 +10,7 @@ import pytest
 import electionlab as el
 from tests.support import ROOT, rows
 
-FAULTS = (ROOT / "docs/guides/faults.md").read_text(encoding="utf-8")
+FAULTS = (ROOT / "docs/reference/faults.md").read_text(encoding="utf-8")
 CLOCKS = dict(
     re.findall(
         r"^\| `(\w+)`[^|]* \| ([^|]+) \|",

@@ -18,7 +18,7 @@ from tests.support import ROOT, messages_in_flight, settled, whole_state
 
 # --- one name everywhere --------------------------------------------------------------------------
 
-PAGE = (ROOT / "docs/guides/stepping.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/stepping.md").read_text(encoding="utf-8")
 LINES = re.findall(r"^\| .* \| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
 
 

@@ -47,7 +47,7 @@ WITHOUT_TIMERS = {
 
 
 def run_with_every_fault(name: str) -> el.Cluster:
-    """A run with every kind of fault in docs/guides/faults.md."""
+    """A run with every kind of fault in docs/reference/faults.md."""
     cluster = el.Cluster(
         el.protocols.make_protocol(name, 5),
         seed=1982,
