@@ -1,0 +1,61 @@
+"""Writes lists, counts, durations and paragraphs for sentences that people read."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable
+
+
+def listed(items: Iterable[object], conjunction: str = "and") -> str:
+    """Joins items as in "a, b and c". Returns "" if there are none."""
+    words = [str(item) for item in items]
+    if len(words) < 2:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} {conjunction} {words[-1]}"
+
+
+def counted(number: float, noun: str, plural: str = "") -> str:
+    """Returns "1 run" or "2,000 runs". Give ``plural`` if it is not the noun with an "s"."""
+    return f"{number:,.15g} {noun if number == 1 else plural or noun + 's'}"
+
+
+def duration(ms: float, *, precise: bool = False) -> str:
+    """Writes a time with a suitable unit: "870 ms", "1.2 s", "5 min" or "2.5 h".
+
+    If ``precise`` is true, the number has up to three significant digits, as in "0.25 ms" or
+    "1.19 s". The unit is chosen after rounding, so 999.6 ms is "1.0 s" and not "1000 ms".
+    """
+    for unit, unit_ms, decimals, limit in (
+        ("ms", 1, 0, 1000),
+        ("s", 1e3, 1, 120),
+        ("min", 6e4, 0, 120),
+    ):
+        number = _format_number(ms / unit_ms, decimals, precise)
+        if abs(float(number)) < limit:
+            return f"{number} {unit}"
+    return f"{_format_number(ms / 3.6e6, 1, precise)} h"
+
+
+def _format_number(value: float, decimals: int, precise: bool) -> str:
+    if precise:
+        return f"{float(f'{value:.3g}'):g}"
+    return f"{round(value, decimals) + 0.0:.{decimals}f}"  # adding 0.0 turns -0.0 into 0.0
+
+
+def wrapped(
+    text: str, width: int = 96, *, first: str = "", indent: str = "", split_words: bool = False
+) -> list[str]:
+    """Breaks a paragraph into lines of at most ``width`` characters.
+
+    The first line begins with ``first``, and the others with ``indent``. Lines break only at
+    spaces, so that a path, an address or an option can be copied. A longer word sticks out, unless
+    ``split_words`` is true.
+    """
+    return textwrap.wrap(
+        text,
+        width,
+        initial_indent=first,
+        subsequent_indent=indent,
+        break_long_words=split_words,
+        break_on_hyphens=False,
+    )
