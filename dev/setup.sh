@@ -340,12 +340,14 @@ setup_go() {
             "micromamba or conda and start again"
 }
 
-# ZooKeeper's jars come from Maven Central, with Ivy or Maven.
+# Most tests use the jars from Maven Central, which Ivy or Maven downloads. The test of the guide
+# "A leader for my service" starts Debian's ZooKeeper, as its readers do.
 setup_zookeeper() {
     local missing=() install=("$venv/bin/python" -m electionlab.real.harness.install zookeeper)
     setup_package
     command -v java >/dev/null || missing+=(default-jre-headless)
     [ -e /usr/share/java/ivy.jar ] || command -v mvn >/dev/null || missing+=(ivy)
+    [ -e /usr/share/java/zookeeper.jar ] || missing+=(libzookeeper-java)
     command -v openssl >/dev/null || missing+=(openssl)
     [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
     "${install[@]}" || "${install[@]}"  # a download may fail once

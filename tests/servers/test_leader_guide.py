@@ -11,16 +11,18 @@ import signal
 import subprocess
 import sys
 import types
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 import electionlab as el
-from electionlab.client import EtcdElection
-from tests.servers.helpers import single_etcd
+from electionlab.client import EtcdElection, UnavailableError, ZooKeeperElection
+from electionlab.real.harness.processes import Processes
+from tests.servers.helpers import is_running, single_etcd
 from tests.support import ROOT
 from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until
 
@@ -137,16 +139,63 @@ def test_the_service_hands_over_after_a_pause_and_a_crash(etcd: str, tmp_path: P
         terminals.leader(after=second)
 
 
-def test_one_changed_line_moves_the_service_to_zookeeper(tmp_path: Path) -> None:
-    with el.real.ZooKeeperEnsemble(1, partitions=False) as ensemble:
-        line = block("ZooKeeperElection", ensemble.endpoints[0]).replace("ttl_s=10", "ttl_s=40")
-        code, changed = re.subn("election = .*\n", line, block("signal.signal"))
-        assert changed == 1
-        with three_terminals(tmp_path, code) as terminals:
+@contextlib.contextmanager
+def shell_in(folder: Path) -> Iterator[Callable[[str], None]]:
+    """Yields a function that types into a shell. Its jobs die with it, even if pytest is killed."""
+    with subprocess.Popen(
+        ["bash"], stdin=subprocess.PIPE, cwd=folder, text=True, start_new_session=True
+    ) as shell:
+
+        def type_in(commands: str) -> None:
+            print(commands, file=shell.stdin, flush=True)
+
+        type_in("trap 'kill -KILL 0' EXIT")
+        yield type_in
+
+
+def answers(election: EtcdElection | ZooKeeperElection) -> bool:
+    with contextlib.suppress(UnavailableError), election:
+        return election.leader() is None
+    return False
+
+
+@pytest.mark.parametrize(
+    ("kind", "command", "default_ports"),
+    [(EtcdElection, "etcd --data-dir", "2379 2380"), (ZooKeeperElection, "zoo.cfg", "2181")],
+    ids=["etcd", "zookeeper"],
+)
+def test_the_commands_start_a_server_on_which_the_service_elects_a_leader(
+    kind: type[EtcdElection | ZooKeeperElection], command: str, default_ports: str, tmp_path: Path
+) -> None:
+    with Processes() as processes, shell_in(tmp_path) as type_in:
+        # Only the ports differ from the page, because this machine may run such a server already.
+        [commands] = [code for code in BLOCKS if command in code]
+        ports = processes.reserve_ports(len(default_ports.split()))
+        for default, port in zip(default_ports.split(), ports, strict=True):
+            commands = re.sub(rf"\b{default}\b", str(port), commands)
+        type_in(f"{commands}echo $! > pid")
+        endpoint = f"127.0.0.1:{ports[0]}"
+        wait_until(lambda: answers(kind(endpoint, PATH)), "the server answers")
+        pid = int((tmp_path / "pid").read_text())
+        sockets = psutil.Process(pid).net_connections()
+        listening = {each.laddr for each in sockets if each.status == psutil.CONN_LISTEN}
+        assert {(ip.removeprefix("::ffff:"), port) for ip, port in listening} == {
+            ("127.0.0.1", port) for port in ports
+        }
+
+        [line] = re.findall("election = .*\n", block(f"client.{kind.__name__}", endpoint))
+        code = re.sub("election = .*\n", line, block("signal.signal"))
+        with three_terminals(tmp_path, code.replace("ttl_s=10", "ttl_s=4")) as terminals:
             first = terminals.leader()
-            terminals.wait_for(first[1], "working")
+            terminals.wait_for(first[1], f"working with token {first[0]}")
             stop(terminals, first, signal.SIGINT)
-            terminals.leader(after=first)
+            second = terminals.leader(after=first)
+            type_in("kill -STOP %1")
+            terminals.wait_for(second[1], r"stopped leading \(expired\)")
+            type_in("kill -CONT %1")
+            terminals.leader(after=(second[0], ""))
+        type_in("kill %1")
+        wait_until(lambda: not is_running(pid), "the server has stopped")
 
 
 def test_the_first_loop_works_with_its_token_and_resigns_if_a_step_fails(etcd: str) -> None:
