@@ -25,12 +25,7 @@ _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 
 
-def narrate(
-    trace: Trace,
-    *,
-    routine: bool = False,
-    from_step: int = 0,
-) -> Iterator[str]:
+def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
     """Yields a description of a run as lines of text.
 
     Below each event, indented lines say what the node does and why.
@@ -38,7 +33,6 @@ def narrate(
     Args:
         trace: The run.
         routine: Also show steps that change nothing: heartbeats, acknowledgements, their timers.
-        from_step: Leaves out the steps before this one.
 
     Yields:
         Lines without newlines. If routine steps were omitted, the last line says how many.
@@ -49,7 +43,7 @@ def narrate(
     lines = list(trace.lines())
     hidden = 0
     for first, end in itertools.pairwise(bounds):
-        if first == end or steps[first] < from_step:
+        if first == end:
             continue
         if not routine and _is_routine(trace, kinds, first, end):
             hidden += 1
