@@ -176,23 +176,6 @@ class BoundReport {
         }
         return list;
     }
-
-    /// Returns a graph of the `limit` states that are nearest to the initial state. The graph
-    /// includes the transitions between these states.
-    [[nodiscard]] py::dict graph(std::int64_t limit) {
-        if (limit < 1 || limit > 100'000) {
-            invalid("limit", std::to_string(limit), "must be a whole number from 1 to 100000");
-        }
-        const check::StateGraph found =
-            check::state_graph(report_->space(), static_cast<std::size_t>(limit));
-        auto all = labelled(report_->graph_value(found)).cast<py::dict>();
-        py::list list;
-        for (const auto& node : found.nodes) {
-            list.append(converter_->object(report_->space(), node.state));
-        }
-        all["states"] = list;
-        return all;
-    }
     /// Returns the steps and states of the liveness counterexample, with its cycle repeated
     /// `rounds` times.
     [[nodiscard]] py::tuple unrolled(int rounds) {
@@ -259,9 +242,6 @@ void bind_check(py::module_& m) {
              "it.")
         .def("result", &BoundReport::result, py::arg("liveness") = false,
              "All statistics of the check, as a dictionary.")
-        .def("graph", &BoundReport::graph, py::arg("limit"),
-             "The states nearest to the start and the steps between them, breadth first, as a "
-             "dictionary.\n\nRaises:\n    ValueError: `limit` is out of range.")
         .def("states", &BoundReport::states, py::arg("number"), py::arg("of") = "violation",
              "The states along a run, as (nodes, messages, partition). The run is a 'violation', a "
              "'witness', or a lasso's 'prefix' or 'cycle'.")

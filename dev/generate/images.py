@@ -77,7 +77,6 @@ def checker() -> None:
     keep(
         "counterexample", example("guides/checker.md", "el.check(")["result"].counterexample.plot()
     )
-    keep("state_graph", example("guides/checker.md", "el.checker.state_graph(")["graph"].plot())
 
 
 def measured() -> None:

@@ -19,13 +19,6 @@ class CheckReport:
         Raises:
             ValueError: An argument is unknown or out of range; the message names it.
         """
-    def graph(self, limit: typing.SupportsInt | typing.SupportsIndex) -> dict[str, typing.Any]:
-        """
-        The states nearest to the start and the steps between them, breadth first, as a dictionary.
-
-        Raises:
-            ValueError: `limit` is out of range.
-        """
     def result(self, liveness: bool = False) -> typing.Any:
         """
         All statistics of the check, as a dictionary.

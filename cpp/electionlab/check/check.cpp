@@ -539,30 +539,6 @@ Value Report::step_value(const Step& step, std::int64_t ticks) const {
     return dict;
 }
 
-Value Report::graph_value(const StateGraph& graph) const {
-    const auto names = [&](std::uint64_t broken) {
-        Value::List list;
-        for (std::size_t i = 0; i < space_->invariants().size(); ++i) {
-            if ((broken >> i & 1) != 0) {
-                list.emplace_back(space_->invariants()[i]);
-            }
-        }
-        return list;
-    };
-    Value::List nodes, edges;
-    for (const StateGraph::Node& node : graph.nodes) {
-        nodes.push_back(Value::Dict{
-            {"depth", node.depth}, {"broken", names(node.broken)}, {"open", node.open}});
-    }
-    for (const StateGraph::Edge& edge : graph.edges) {
-        edges.push_back(Value::Dict{{"from", static_cast<std::int64_t>(edge.from)},
-                                    {"to", static_cast<std::int64_t>(edge.to)},
-                                    {"step", step_value(edge.step, 0)},
-                                    {"broken", names(edge.broken)}});
-    }
-    return Value::Dict{{"nodes", std::move(nodes)}, {"edges", std::move(edges)}};
-}
-
 Value Report::path_value(const Path& path, std::int64_t ticks) const {
     Value::List steps;
     for (const Step& step : path.steps) {

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "electionlab/check/search/graph.h"
 #include "electionlab/check/search/liveness.h"
 #include "electionlab/check/search/search.h"
 #include "electionlab/check/space/space.h"
@@ -51,10 +50,6 @@ class Report {
     [[nodiscard]] Value liveness_value() const;
     [[nodiscard]] Space& space() const { return *space_; }
     [[nodiscard]] const Request& request() const { return request_; }
-    /// Converts a state graph to a dictionary with the keys "nodes" and "edges". Each node lists
-    /// its depth and the invariants that it violates, but not the state itself. Each edge lists its
-    /// step.
-    [[nodiscard]] Value graph_value(const StateGraph& graph) const;
     /// Converts a step to a dictionary for display and replay. An example is {"step": "deliver",
     /// "node": 2, ...}. `ticks` is the number of clock ticks that passed before the step.
     [[nodiscard]] Value step_value(const Step& step, std::int64_t ticks) const;

@@ -2,8 +2,7 @@
 
 `electionlab.check` looks for a violation of an invariant. `check_eventually` looks for a run that
 never reaches a goal. `Bounds` limits the search, `Budget` limits the faults, and `Timing` adds a
-model of time. `shrink` shortens a failing run. `state_graph` returns all states of a small cluster.
-`matrix` checks many protocols under many faults.
+model of time. `shrink` shortens a failing run. `matrix` checks many protocols under many faults.
 """
 
 import lazy_loader

@@ -2,7 +2,6 @@
 
 from .fault_matrix import Matrix as Matrix
 from .fault_matrix import matrix as matrix
-from .graph import StateGraph as StateGraph
 from .search import Bounds as Bounds
 from .search import Budget as Budget
 from .search import CheckedNode as CheckedNode
@@ -13,6 +12,5 @@ from .search import EventualResult as EventualResult
 from .search import Run as Run
 from .search import Timing as Timing
 from .search import check_eventually as check_eventually
-from .search import state_graph as state_graph
 from .shrinking import ShrunkRun as ShrunkRun
 from .shrinking import shrink as shrink

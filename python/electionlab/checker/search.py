@@ -20,11 +20,10 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab._util.progress import SearchCallback, search_progress
-from electionlab._util.validation import meant, truth, warn_direct_caller, whole_number
+from electionlab._util.validation import truth, warn_direct_caller, whole_number
 from electionlab.actions import Action
 from electionlab.checker import widening
 from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
-from electionlab.checker.graph import StateGraph
 from electionlab.model.node_state import CheckedNode
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, options_by_node, own_policy
@@ -239,11 +238,6 @@ class CheckResult:
             for number, witness in enumerate(result["witnesses"])
         }
         self._request = request
-        self._report: _core.CheckReport | None = report
-
-    def __getstate__(self) -> dict[str, Any]:
-        # Pickle the result without `_report`, because that C++ object cannot be pickled.
-        return self.__dict__ | {"_report": None}
 
     def _follows(self, earlier: Sequence[CheckResult]) -> None:
         """Makes this the result of a series of searches, and keeps what the earlier ones found."""
@@ -263,28 +257,6 @@ class CheckResult:
         has_a_goal = bool(self.invariants or self.witnesses)
         all_broken = len(self.counterexamples) == len(self.invariants)
         return has_a_goal and all_broken and None not in self.witnesses.values()
-
-    def graph(self, limit: int = 60) -> StateGraph:
-        """Returns a graph of the ``limit`` states that are closest to the initial state.
-
-        Args:
-            limit: The maximum number of states, from 1 to 100,000.
-
-        Raises:
-            ValueError: ``limit`` is out of range, or the result was pickled.
-            CheckError: A handler or a predicate raised an exception.
-        """
-        max_states = whole_number("limit", limit, 1, 100_000)
-        if self._report is None:
-            raise ValueError(
-                "result: was pickled, or is not the last of its check's searches, so it has only "
-                "its statistics and runs"
-            )
-        try:
-            found = self._report.graph(max_states)
-        except Exception as failure:
-            raise CheckError(f"{type(failure).__name__}: {failure}", self) from failure
-        return StateGraph(self.protocol, self.invariants, found)
 
     @property
     def bounds(self) -> Bounds:
@@ -979,50 +951,6 @@ def check_eventually(
     return result
 
 
-@explained
-def state_graph(
-    protocol: Protocol | UserProtocol,
-    invariants: Any = None,
-    *,
-    limit: int = 60,
-    **options: Any,
-) -> StateGraph:
-    """Returns a graph of the ``limit`` states that are closest to the initial state.
-
-    Args:
-        protocol: The protocol to explore, such as `LeLann(nodes=2)` or a `UserProtocol`.
-        invariants: As for `check`. States and steps that violate one are marked.
-        limit: The maximum number of states, from 1 to 100,000.
-        **options: As for `check`: faults, bounds, timing, network, between, commands,
-            initial_leader, options, symmetry.
-
-    Raises:
-        ValueError: An argument is unknown or out of range; the message names it.
-        CheckError: A handler or a predicate raised an exception.
-    """
-    max_states = whole_number("limit", limit, 1, 100_000)
-    allowed = (
-        "faults",
-        "bounds",
-        "timing",
-        "network",
-        "between",
-        "commands",
-        "initial_leader",
-        "options",
-        "symmetry",
-    )
-    for name in options:
-        if name not in allowed:
-            raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    if options.get("bounds") is None:
-        options["bounds"] = Bounds()
-    # `CheckResult.graph` explores the states itself, so `check` is needed only to create the
-    # `CheckResult`. The progress callback returns False to cancel the search at once.
-    result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
-    return result.graph(max_states)
-
-
 __all__: Sequence[str] = [
     "Bounds",
     "Budget",
@@ -1035,5 +963,4 @@ __all__: Sequence[str] = [
     "Timing",
     "check",
     "check_eventually",
-    "state_graph",
 ]

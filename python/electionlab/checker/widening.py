@@ -150,8 +150,6 @@ def widen(
             wider["faults"] = request["faults"] | faults
         if any(_repeats(wider, earlier) for earlier in done):
             continue
-        if done:
-            done[-1]._report = None  # frees the memory of that search
         seen = sum(earlier.states for earlier in done)
         meter = _Meter(prices, min(left, MAX_WORK * _SHARE), seen, on_progress)
         result = search(wider, meter)

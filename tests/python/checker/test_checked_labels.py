@@ -53,13 +53,16 @@ def test_every_argument_takes_labels(labels: list[Any]) -> None:
     def handed_over(state: CheckedState) -> bool:
         return state.leaders == [second]
 
+    def transferring(state: CheckedState) -> bool:
+        return any(message["kind"] == "TimeoutNow" for message in state.messages)
+
     def split(state: CheckedState) -> bool:
         return state.partition == f"{third} | {min(first, second)} {max(first, second)}"
 
     result = el.check(
         el.RaftLog(labels, voters=[first, second]),
         [],
-        sometimes=[handed_over, split],
+        sometimes=[handed_over, transferring, split],
         initial_leader=first,
         options={third: {"heartbeat_interval_ms": 20}},
         commands=[el.actions.command(first, "TransferLeadership", to=second)],
@@ -70,7 +73,9 @@ def test_every_argument_takes_labels(labels: list[Any]) -> None:
         assert run is not None
         assert run.states[0].leaders == [first]
         assert_replays(run, with_fields=True)
-    assert result.graph(5).to_dot().count(f"{first}: TransferLeadership") > 0
+    transfer = result.witnesses["transferring"]
+    assert transfer is not None
+    assert [step["node"] for step in transfer.steps if step["step"] == "command"] == [first]
 
 
 def test_clock_rates_take_labels_and_the_names_of_services() -> None:

@@ -1,10 +1,9 @@
-"""The tools around the checker: its commands, the matrix, shrinking, state graphs, limits."""
+"""The tools around the checker: its commands, the matrix, shrinking, statistics, limits."""
 
 from __future__ import annotations
 
 import json
 import os
-import pickle
 import re
 import signal
 import subprocess
@@ -14,11 +13,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import networkx as nx
 import pytest
 
 import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
-from electionlab.checker.graph import label_of
 from electionlab.checker.shrinking import Trials, by_hand, watch_for
 from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
 from tests.waiting import DEADLINE_S, read_until
@@ -26,6 +25,25 @@ from tests.waiting import DEADLINE_S, read_until
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
 
 ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
+
+
+def explore(protocol: Any, bounds: el.checker.Bounds) -> tuple[Any, dict[str, Any], dict[str, int]]:
+    """Records each step of a search. Returns its result, and the states and depths by their text.
+
+    The depths come from networkx, so they are independent of the order of the search.
+    """
+    steps: list[tuple[el.checker.CheckedState, el.checker.CheckedState]] = []
+
+    def record(before: el.checker.CheckedState, after: el.checker.CheckedState) -> bool:
+        steps.append((before, after))
+        return True
+
+    result = el.check(protocol, [], between=[record], bounds=bounds, threads=1)
+    assert result.exhausted
+    assert len(steps) == result.transitions
+    graph = nx.DiGraph((repr(before), repr(after)) for before, after in steps)
+    states = {repr(state): state for step in steps for state in step}
+    return result, states, nx.shortest_path_length(graph, source=repr(steps[0][0]))
 
 
 # --- electionlab check ----------------------------------------------------------------------------
@@ -265,19 +283,21 @@ def test_a_step_between_visited_states_is_checked_too() -> None:
     ) -> bool:
         return not (before.leaders and len(after.messages) < len(before.messages))
 
-    def wrong(step: Any) -> bool:
-        return bool(step["step"] == "deliver" and step["message"]["kind"] == "Heartbeat")
-
     run = el.check(
         el.Raft(2), [], between={"quiet": no_heartbeats_are_heard}, bounds=ONE_TERM
     ).counterexample
     assert run is not None
     assert run.name == "quiet"
-    graph = el.checker.state_graph(
-        el.Raft(2), [], between={"quiet": no_heartbeats_are_heard}, bounds=ONE_TERM
-    )
-    back = [s for s in graph.steps if graph.states[s.target].depth <= graph.states[s.source].depth]
-    assert any(step.broken == ("quiet",) and wrong(step.step) for step in back)
+
+    _, _, depths = explore(el.Raft(2), ONE_TERM)
+
+    def only_when_new(before: el.checker.CheckedState, after: el.checker.CheckedState) -> bool:
+        return depths[repr(after)] > depths[repr(before)] or no_heartbeats_are_heard(before, after)
+
+    run = el.check(el.Raft(2), [], between=[only_when_new], bounds=ONE_TERM).counterexample
+    assert run is not None
+    assert run.steps[-1]["step"] == "deliver"
+    assert run.steps[-1]["message"]["kind"] == "Heartbeat"
 
 
 @pytest.mark.parametrize(
@@ -334,8 +354,6 @@ def test_a_state_that_cannot_be_compared_raises_a_check_error(at_start: bool, st
         el.check(Growing(2, at_start=at_start), [], bounds=el.checker.Bounds())
     assert caught.value.result.states == states
     assert caught.value.result.depth == 0
-    with pytest.raises(el.checker.CheckError, match=r"memory\.kept"):
-        el.checker.state_graph(Growing(2, at_start=at_start), [])
 
 
 # --- shrinking ------------------------------------------------------------------------------------
@@ -482,94 +500,24 @@ def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
     assert len(el.checker.shrink(cluster)) < cluster.event_count
 
 
-# --- state graphs ---------------------------------------------------------------------------------
+# --- statistics -----------------------------------------------------------------------------------
 
 
-def test_a_state_graph_has_the_states_of_the_check() -> None:
+def test_the_statistics_of_a_check_match_the_steps_that_it_took() -> None:
     for protocol, bounds in ((el.LeLann(3), el.checker.Bounds()), (el.Raft(2), ONE_TERM)):
-        result = el.check(protocol, bounds=bounds)
-        graph = result.graph(1000)
-        assert graph.complete
-        assert len(graph.states) == result.states
-        assert len(graph.steps) == result.transitions
-        levels = [state.depth for state in graph.states]
+        result, states, depths = explore(protocol, bounds)
+        assert len(states) == result.states
+        levels = list(depths.values())
         assert [levels.count(depth) for depth in range(result.depth + 1)] == result.levels
-        assert sum(bool(state.leaders) for state in graph.states) == result.with_leader
-        assert not graph.broken
+        assert sum(bool(state.leaders) for state in states.values()) == result.with_leader
 
 
-def test_a_state_graph_marks_violations() -> None:
-    graph = el.checker.state_graph(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM, limit=40)
-    assert len(graph.states) == 40
-    assert not graph.complete
-    assert graph.broken == ["one_vote_per_term", "one_leader_per_epoch"]
-    shortest = min(state.depth for state in graph.states if state.broken)
-    run = el.check(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM).counterexample
+def test_a_counterexample_is_as_short_as_the_way_to_the_nearest_bad_state() -> None:
+    bug = el.Raft(2, mutations={"double_vote"})
+    _, states, depths = explore(bug, ONE_TERM)
+    run = el.check(bug, "one_leader_at_a_time", bounds=ONE_TERM).counterexample
     assert run is not None
-    assert shortest == len(run)
-    for step in graph.steps:
-        assert set(step.broken) <= set(graph.states[step.target].broken)
-    at_once = el.checker.state_graph(
-        el.Bully(2), "one_leader_at_a_time", bounds=el.checker.Bounds(copies=1)
-    )
-    for state in at_once.states:
-        assert bool(state.broken) == (len(state.leaders) > 1)
-
-
-@pytest.mark.slow
-def test_a_state_graph_is_plotted_and_described() -> None:
-    graph = el.checker.state_graph(el.Raft(2), bounds=ONE_TERM)
-    axes = graph.plot()
-    drawn = {artist.get_gid() for artist in axes.findobj(lambda a: a.get_gid() is not None)}
-    assert {f"state-{n}" for n in range(len(graph.states))} <= drawn
-    between = {(s.source, s.target) for s in graph.steps if s.source != s.target}
-    assert {f"step-{a}-{b}" for a, b in between} <= drawn
-    dot = graph.to_dot()
-    assert dot.count(" -> ") == len(graph.steps)
-    assert '0 -> 1 [label="1: election timer", tooltip="node 1: timer election fires"];' in dot
-    assert graph._repr_svg_().startswith("<svg")
-
-
-@pytest.mark.slow
-def test_the_plot_of_a_state_graph_emphasises_one_shortest_path_to_the_violation() -> None:
-    graph = el.checker.state_graph(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM)
-    arrows = [a for a in graph.plot().patches if a.get_linewidth() > 2]
-    path = sorted(tuple(map(int, a.get_gid().split("-")[1:])) for a in arrows)
-    assert [source for source, _ in path] == [0, path[0][1], path[1][1]]
-    assert any(step.broken for step in graph.steps if (step.source, step.target) == path[-1])
-
-
-def test_step_labels_are_short_and_distinct() -> None:
-    message = {"from": 1, "to": 2, "kind": "Vote", "fields": {}}
-    assert [
-        label_of(step)
-        for step in (
-            {"step": "deliver", "node": 2, "message": message},
-            {"step": "lose", "node": 2, "message": message},
-            {"step": "fire", "node": 2, "timer": "answer", "about": 3},
-            {"step": "partition", "groups": [[1], [2, 3]], "one_way": False},
-            {"step": "restart_empty", "node": 1},
-            {"step": "tick"},
-        )
-    ] == [
-        "1→2 Vote",
-        "lose 1→2 Vote",
-        "2: answer timer for 3",
-        "cut 1|23",
-        "restart empty 1",
-        "tick",
-    ]
-
-
-def test_state_graphs_name_a_bad_argument() -> None:
-    with pytest.raises(ValueError, match="limit=0: must be a whole number from 1 to 100000"):
-        el.checker.state_graph(el.LeLann(2), limit=0)
-    with pytest.raises(ValueError, match="threads=3: must be one of faults, bounds"):
-        el.checker.state_graph(el.LeLann(2), threads=3)
-    result = pickle.loads(pickle.dumps(el.check(el.LeLann(2), bounds=el.checker.Bounds())))
-    assert result.states == 13
-    with pytest.raises(ValueError, match="was pickled"):
-        result.graph()
+    assert len(run) == min(depths[text] for text, state in states.items() if len(state.leaders) > 1)
 
 
 # --- the matrix -----------------------------------------------------------------------------------

@@ -62,7 +62,6 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
     "ecdf": lambda cluster, size: plot.plot_ecdf([1.0, 2.0], size=size),
     "lines": lambda cluster, size: swept(3, 5).plot_lines("nodes", "agreed_ms", size=size),
     "sweep_ecdf": lambda cluster, size: swept(3, 5).plot_ecdf("agreed_ms", size=size),
-    "graph": lambda cluster, size: el.checker.state_graph(el.LeLann(2)).plot(size=size),
     "museum": lambda cluster, size: el.museum.run("bully-asks-lower").plot(size=size),
     "case": lambda cluster, size: el.classroom.cases["herd"].run(runs=1).plot(size=size),
     "detectors": lambda cluster, size: el.studies.detector_curve(

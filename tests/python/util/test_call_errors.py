@@ -128,7 +128,6 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "Timing": (as_check("timing", el.checker.Timing), (), {}),
     "check": (el.check, (RAFT,), {"bounds": FEW}),
     "check_eventually": (el.checker.check_eventually, (RAFT, lambda state: True), {"bounds": FEW}),
-    "state_graph": (el.checker.state_graph, (el.LeLann(2),), {}),
     "matrix": (el.checker.matrix, (["bully"], ["crashes"]), {"states": 10}),
     "grid": (el.sweeps.grid, ({"a": [1]},), {}),
     "zipped": (el.sweeps.zipped, ({"a": [1]},), {}),
