@@ -86,7 +86,6 @@ def run_of(name: str) -> el.Cluster:
 #: The clusters that notebooks open in the debugger, as their cells spell them.
 NOTEBOOK_RUNS = {
     "log": "el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)",
-    "membership": "el.Cluster(el.RaftLog(nodes=4, voters=[1, 2, 3]), seed=1, initial_leader=1)",
 }
 
 

@@ -23,7 +23,6 @@ from electionlab._util.validation import no_such, whole_number
 from electionlab.checker.counterexample import Run
 from electionlab.cluster.cluster import Cluster
 from electionlab.exercises.evidence import Evidence
-from electionlab.traces.trace import Trace
 
 T = TypeVar("T")
 
@@ -46,11 +45,10 @@ class Judgement:
     _evidence: Evidence | None = dataclasses.field(default=None, repr=False, compare=False)
 
     @property
-    def run(self) -> Cluster | Run | Trace | None:
+    def run(self) -> Cluster | Run | None:
         """The run that refutes a wrong answer, or None if no single run does.
 
-        It is a `Cluster` if it was simulated, a `Run` if the model checker found it, and a `Trace`
-        if it was read from a log.
+        It is a `Cluster` if it was simulated, and a `Run` if the model checker found it.
         """
         return self._evidence.run if self._evidence else None
 
@@ -109,7 +107,7 @@ def right(why: str) -> Judgement:
 @explained
 def wrong(
     why: str,
-    run: Cluster | Run | Trace | None = None,
+    run: Cluster | Run | None = None,
     *,
     messages: Sequence[str] = (),
     start_ms: float | None = None,
@@ -190,7 +188,7 @@ def chosen(answer: Collection[Any], findings: Mapping[Any, Finding], why: str) -
 #: hint is printed next.
 _tries: dict[str, int] = {}
 #: The run that `check` showed last, if it has shown one.
-_shown: list[Cluster | Run | Trace] = []
+_shown: list[Cluster | Run] = []
 
 
 @explained
@@ -292,12 +290,12 @@ def check(name: str, answer: Any) -> None:
 
 
 @explained
-def last_run() -> Cluster | Run | Trace:
+def last_run() -> Cluster | Run:
     """Returns the run that `check` showed last, so that you can look at it more closely.
 
     Returns:
         A `Cluster` if the run was simulated, or a `Run` if the model checker found it. Both have
-        ``.debug()`` and ``.trace``. A run that was read from a log is a `Trace`.
+        ``.debug()`` and ``.trace``.
 
     Raises:
         ValueError: No run has been shown yet.

@@ -36,7 +36,7 @@ class _Event(NamedTuple):
 class Evidence:
     """A run, and the part of it that matters; see `electionlab.exercises.wrong`."""
 
-    run: Cluster | Run | Trace
+    run: Cluster | Run
     messages: Sequence[str] = ()
     start_ms: float | None = None
     end_ms: float | None = None
@@ -54,7 +54,7 @@ class Evidence:
         """Describes the run in a few indented lines."""
         if isinstance(self.run, Run):
             return [f"{n:>6}. {text}" for n, text in enumerate(_steps(self.run).values(), 1)]
-        trace = self.trace
+        trace = self.run.trace
         start_ms, end_ms = self.start_ms or 0.0, self.end_ms or trace.end_ms
         groups: dict[Any, list[_Event]] = {}
         for place, event in enumerate(_events(trace, self.messages)):
@@ -68,14 +68,8 @@ class Evidence:
             range(len(told)), ranked[:_MAX_LINES].__contains__
         ):
             lines += [_line(told[place]) for place in places] if is_kept else [f"{'…':>9}"]
-        if isinstance(self.run, Cluster):
-            lines.append(_line([_Event(self.run.now, f"the run ends, and {_leaders(self.run)}")]))
+        lines.append(_line([_Event(self.run.now, f"the run ends, and {_leaders(self.run)}")]))
         return lines
-
-    @property
-    def trace(self) -> Trace:
-        """The run's trace."""
-        return self.run if isinstance(self.run, Trace) else self.run.trace
 
 
 def _events(trace: Trace, messages: Sequence[str]) -> Iterator[_Event]:
@@ -180,7 +174,7 @@ def _picture(evidence: Evidence) -> str:
     from electionlab import plot
     from electionlab.plot.svg_export import image_html
 
-    trace = evidence.trace
+    trace = evidence.run.trace
     part: dict[str, Any] = {"start_ms": evidence.start_ms, "end_ms": evidence.end_ms}
 
     def draw(ax: Any) -> None:

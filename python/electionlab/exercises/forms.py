@@ -83,13 +83,6 @@ def node(count: int) -> Form[int]:
     return read
 
 
-def text(said: Any) -> str:
-    """Reads one line of text."""
-    if not isinstance(said, str) or not said.isprintable():
-        raise ValueError(f"{short(said)} is not one line of text in quotes")
-    return said
-
-
 def name(known: Collection[str]) -> Form[str]:
     """Returns the form of one of these names. It ignores the difference between "A" and "a"."""
 
