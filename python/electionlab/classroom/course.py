@@ -12,8 +12,8 @@ from electionlab._util.call_errors import explained
 from electionlab._util.validation import path_of
 
 #: The build installs the notebooks beside the engine; see cpp/cmake/install_notebooks.cmake.
-_INSTALLED = Path(_core.__file__).parent / "lib" / "notebooks"
-_CLONE = Path(__file__).resolve().parent.parent.parent.parent
+_INSTALLED_NOTEBOOKS = Path(_core.__file__).parent / "lib" / "notebooks"
+_CLONE_ROOT = Path(__file__).resolve().parent.parent.parent.parent
 #: A Markdown link to a file of the repository, as its text and its path.
 _RELATIVE_LINK = re.compile(r"\[([^\[\]]+)\]\((?!\w+:|#)([^)#]+)[^)]*\)")
 
@@ -25,7 +25,11 @@ def notebooks() -> list[Path]:
         FileNotFoundError: This installation has no notebooks.
     """
     # An editable installation has both folders, and only the clone's follows the edits.
-    folder = _CLONE / "notebooks" if (_CLONE / "cpp/electionlab").is_dir() else _INSTALLED
+    folder = (
+        _CLONE_ROOT / "notebooks"
+        if (_CLONE_ROOT / "cpp/electionlab").is_dir()
+        else _INSTALLED_NOTEBOOKS
+    )
     found = sorted(folder.glob("*.ipynb"))
     if not found:
         raise FileNotFoundError(f"the notebooks are missing from {folder}; reinstall electionlab")
@@ -41,7 +45,7 @@ def student_copy(notebook: Path) -> str:
     content = json.loads(notebook.read_text(encoding="utf-8"))
     for cell in content["cells"]:
         if cell["cell_type"] == "markdown":
-            text = _RELATIVE_LINK.sub(_reference, "".join(cell["source"]))
+            text = _RELATIVE_LINK.sub(_link_as_text, "".join(cell["source"]))
             cell["source"] = text.splitlines(keepends=True)
             continue
         cell["execution_count"] = None
@@ -50,7 +54,7 @@ def student_copy(notebook: Path) -> str:
     return json.dumps(content, indent=1, sort_keys=True, ensure_ascii=False) + "\n"
 
 
-def _reference(link: re.Match[str]) -> str:
+def _link_as_text(link: re.Match[str]) -> str:
     text, path = link.groups()
     if path.endswith(".ipynb"):
         return text  # it names the notebook's number

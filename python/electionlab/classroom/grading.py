@@ -29,8 +29,8 @@ GOALS: dict[str, dict[str, Any]] = _core.homework_goals()
 _KINDS_OF_BOUNDS = {"at_least": int, "at_least_ms": float, "invariant": str}
 #: The entries of a cluster's configuration that a student may set in every task. The entry
 #: "actions" schedules faults, and those faults still count towards the task's fault limit.
-_CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
-_MACHINES = ("every_node", "nodes", "write_mode")
+_FREE_CONFIG_KEYS = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
+_MACHINE_CONFIG_KEYS = ("every_node", "nodes", "write_mode")
 
 
 class Criterion(NamedTuple):
@@ -141,9 +141,9 @@ class Task:
             value = getattr(self, field)
             if not isinstance(value, str) or not value or shown(value) != value:
                 raise ValueError(f"{field}={value!r}: must be text, in one line")
-        _one_of("protocol", self.protocol, PROTOCOLS)
+        _check_one_of("protocol", self.protocol, PROTOCOLS)
         if self.resource is not None:
-            _one_of("resource", self.resource, ("none", "token", "takeover"))
+            _check_one_of("resource", self.resource, ("none", "token", "takeover"))
             if self.protocol not in WITH_WORKLOAD:
                 raise ValueError(
                     f"resource={self.resource!r}: with one, protocol must be one of "
@@ -156,8 +156,8 @@ class Task:
             raise ValueError(f"nodes={self.nodes!r}: must be two numbers from 1 to 1000, ascending")
         self._check_options()
         self._check_goals()
-        for action in _names("forbidden", self.forbidden):
-            _one_of("forbidden", action, _core.action_kinds)
+        for action in _list_of_names("forbidden", self.forbidden):
+            _check_one_of("forbidden", action, _core.action_kinds)
         if self.faults_at_most is not None and not is_count(self.faults_at_most):
             raise ValueError(f"faults_at_most={self.faults_at_most!r}: must be 0 or more, or None")
         if self.delay_at_most_ms is not None:
@@ -172,13 +172,13 @@ class Task:
             raise ValueError(f"options={self.options!r}: must be a mapping of names to values")
         for field, given in (
             ("options", self.options),
-            ("free_options", _names("free_options", self.free_options)),
+            ("free_options", _list_of_names("free_options", self.free_options)),
         ):
             for option in given:
-                if option not in self._defaults():
+                if option not in self._default_options():
                     raise ValueError(
                         f"{field}: {self.protocol} has no option {option!r}; it has "
-                        f"{', '.join(self._defaults())}"
+                        f"{', '.join(self._default_options())}"
                     )
         try:
             make_protocol(self.protocol, self.nodes[1], dict(self.options))
@@ -189,7 +189,7 @@ class Task:
         if not isinstance(self.goals, Mapping) or not self.goals:
             raise ValueError(f"goals={self.goals!r}: must be a mapping with one goal or more")
         for goal, bounds in self.goals.items():
-            _one_of("goals", goal, GOALS)
+            _check_one_of("goals", goal, GOALS)
             if not isinstance(bounds, Mapping):
                 raise ValueError(
                     f"goals: {goal}={bounds!r}: must be a mapping of its bounds, such as {{}}"
@@ -275,28 +275,29 @@ class Task:
         expected = self.protocol + ("_with_workload" if self.resource is not None else "")
         if asked.get("in_python") or name != expected:
             own = " written in Python" if asked.get("in_python") else ""
-            said = f"the run uses {_words(name)}{own}, but the task requires {_words(expected)}"
+            used, required = _protocol_in_words(name), _protocol_in_words(expected)
+            said = f"the run uses {used}{own}, but the task requires {required}"
             return [Criterion("protocol", False, said)]
         low, high = self.nodes
         found = [
             Criterion(
                 "protocol",
                 is_count(nodes) and low <= nodes <= high,
-                f"{_words(name)}, {nodes} nodes; {low} to {high} are allowed",
+                f"{_protocol_in_words(name)}, {nodes} nodes; {low} to {high} are allowed",
             )
         ]
-        wanted, options = {**self._defaults(), **self.options}, asked["options"]
+        wanted, options = {**self._default_options(), **self.options}, asked["options"]
         wrong = [
             f"{option}={options[option]!r} must be {wanted[option]!r}"
             for option in options
             if option in wanted
             and option not in self.free_options
-            and not _same(options[option], wanted[option])
+            and not _equal_as_json(options[option], wanted[option])
         ]
         found.append(Criterion("options", not wrong, "; ".join(wrong) or "as the task says"))
         return found
 
-    def _defaults(self) -> dict[str, Any]:
+    def _default_options(self) -> dict[str, Any]:
         if self.resource is None:
             about = PROTOCOLS[self.protocol].about
         else:
@@ -310,11 +311,13 @@ class Task:
         found = []
         config, plain = cluster.config, Cluster(cluster.protocol, seed=0, record=False).config
         changed = [
-            name for name in config if name not in _CHOSEN and config[name] != plain.get(name)
+            name
+            for name in config
+            if name not in _FREE_CONFIG_KEYS and config[name] != plain.get(name)
         ]
         for what, free, names in (
-            ("network", self.own_network, [n for n in changed if n not in _MACHINES]),
-            ("machines", self.own_machines, [n for n in changed if n in _MACHINES]),
+            ("network", self.own_network, [n for n in changed if n not in _MACHINE_CONFIG_KEYS]),
+            ("machines", self.own_machines, [n for n in changed if n in _MACHINE_CONFIG_KEYS]),
         ):
             if not free:
                 text = f"must not be changed: {', '.join(names)}" if names else "unchanged"
@@ -341,25 +344,25 @@ def _check_kind(name: str, value: Any, kind: type) -> None:
         raise ValueError(f"{name}={value!r}: must be a number from 0 to 1e9")
 
 
-def _one_of(name: str, value: Any, allowed: Iterable[str]) -> None:
+def _check_one_of(name: str, value: Any, allowed: Iterable[str]) -> None:
     if not isinstance(value, str) or value not in allowed:
         raise no_such(name, value, allowed)
 
 
-def _names(name: str, value: Any) -> list[str]:
+def _list_of_names(name: str, value: Any) -> list[str]:
     """Checks that the value is a list of names, and not a single string or a mapping."""
     if isinstance(value, (str, Mapping)) or not isinstance(value, Iterable):
         raise ValueError(f"{name}={value!r}: must be a list of names")
     return list(value)
 
 
-def _words(protocol: str) -> str:
+def _protocol_in_words(protocol: str) -> str:
     """Formats a trace's protocol name for a message to the student."""
     plain = protocol.removesuffix("_with_workload")
     return plain if plain == protocol else f"{plain} with a resource"
 
 
-def _same(one: Any, other: Any) -> bool:
+def _equal_as_json(one: Any, other: Any) -> bool:
     """Compares two values as JSON would, so that a tuple equals a list."""
 
     def plain(value: Any) -> Any:

@@ -60,9 +60,9 @@ def write_homework(
         raise ValueError(f"task={names!r}: must be one task or more, with different names")
     students = {} if seeds is None else checked_seeds(seeds)
     data = {
-        "tasks": [_described(one) for one in chosen],
+        "tasks": [_playground_data(one) for one in chosen],
         # JavaScript would round a large seed if it were a number.
-        "seeds": {_hashed(name): str(seed) for name, seed in students.items()} or None,
+        "seeds": {_hash_name(name): str(seed) for name, seed in students.items()} or None,
     }
     write_page(target, page_of("Homework", [], data={"homework": data}))
     return {
@@ -72,7 +72,7 @@ def write_homework(
     }
 
 
-def _hashed(name: str) -> str:
+def _hash_name(name: str) -> str:
     """Does the same as ``seedOfStudent`` in web/homework.js."""
     return hashlib.sha256(unicodedata.normalize("NFC", name).lower().strip().encode()).hexdigest()
 
@@ -88,7 +88,7 @@ def _protocol_of(task: Task) -> Protocol:
     return make_protocol(name, high, options)
 
 
-def _described(task: Task) -> dict[str, Any]:
+def _playground_data(task: Task) -> dict[str, Any]:
     """Returns the data of a playground that has only the controls which the task leaves free."""
     protocol, free = _protocol_of(task), list(task.free_options)
     data = playground_data(protocol, controls=["nodes", "timeout"])
@@ -106,7 +106,7 @@ def _described(task: Task) -> dict[str, Any]:
         controls.append("bugs")
     if task.own_network:
         controls += ["delay", "loss"]
-    menus = {name: values for name in free if len(values := _values(protocol, name)) > 1}
+    menus = {name: values for name in free if len(values := _menu_values(protocol, name)) > 1}
     return data | {
         "title": "Homework",
         "controls": controls,
@@ -121,7 +121,7 @@ def _described(task: Task) -> dict[str, Any]:
     }
 
 
-def _values(protocol: Protocol, name: str) -> list[Any]:
+def _menu_values(protocol: Protocol, name: str) -> list[Any]:
     """Returns the values that a menu offers for an option, or none if a menu does not suit it."""
     about = next(option for option in protocol.about["options"] if option["name"] == name)
     now = protocol.options[name]

@@ -70,7 +70,7 @@ def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
     def run() -> None:
         said, draw = experiment(**{name: slider.value for name, slider in controls.items()})
         # Drawing takes longest, so it comes first, and the sentence never runs ahead of it.
-        picture.value = _picture(draw) or "The picture needs Matplotlib."
+        picture.value = _picture_html(draw) or "The picture needs Matplotlib."
         sentence.value = f"<b style='font-size:1.15em'>{html.escape(said)}</b>"
 
     def moved(_change: object) -> None:
@@ -87,7 +87,7 @@ def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
 
 
 @or_plain_text
-def _picture(draw: Callable[..., object]) -> str:
+def _picture_html(draw: Callable[..., object]) -> str:
     from electionlab.plot.notebook import frame_html
 
     return frame_html(draw)

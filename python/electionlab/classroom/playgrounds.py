@@ -31,7 +31,7 @@ CONTROLS = ("protocol", "nodes", "timeout", "delay", "loss", "seed", "bugs")
 MAX_NODES = 9
 
 # The option that the control "timeout" sets. It is the first of these that a protocol has.
-_TIMEOUTS = {
+_TIMEOUT_LABELS = {
     "election_timeout_ms": "Election timeout",
     "leader_timeout_ms": "Leader timeout",
     "failure_timeout_ms": "Failure timeout",
@@ -46,7 +46,9 @@ _TIMEOUTS = {
     "backoff_ms": "Backoff",
     "timeout_ms": "Timeout",
 }
-_ROUND_MS = [n * 10**power for power in range(5) for n in (10, 12, 15, 20, 25, 30, 40, 50, 60, 80)]
+_ROUND_VALUES_MS = [
+    n * 10**power for power in range(5) for n in (10, 12, 15, 20, 25, 30, 40, 50, 60, 80)
+]
 
 
 def playground(
@@ -143,17 +145,17 @@ def playground_data(
         "title": "Playground",
         "seed": str(whole_number("seed", seed, 0, 2**63 - 1)),
         "controls": list(controls),
-        "protocols": [_described(each, network, controls) for each in protocols],
+        "protocols": [_describe_protocol(each, network, controls) for each in protocols],
     }
 
 
-def _definition(protocol: Protocol, network: Network | None) -> dict[str, Any]:
+def _sweep_point_definition(protocol: Protocol, network: Network | None) -> dict[str, Any]:
     return make_points(Base(protocol, network=network), {}, 0)[0].definition
 
 
 def round_values(now_ms: float) -> list[float]:
     """Returns a time and the round times around it, from which a student may choose."""
-    return sorted({now_ms, *(ms for ms in _ROUND_MS if now_ms / 10 <= ms <= 5 * now_ms)})
+    return sorted({now_ms, *(ms for ms in _ROUND_VALUES_MS if now_ms / 10 <= ms <= 5 * now_ms)})
 
 
 def variants(
@@ -166,11 +168,11 @@ def variants(
         with warnings.catch_warnings(), contextlib.suppress(ValueError):
             warnings.simplefilter("ignore")
             variant = protocol.replace(**{name: value})
-            found[value] = variant, _definition(variant, network)
+            found[value] = variant, _sweep_point_definition(variant, network)
     return found
 
 
-def _described(
+def _describe_protocol(
     protocol: Protocol, network: Network | None, controls: Sequence[str]
 ) -> dict[str, Any]:
     """Returns what the page must know to vary one protocol.
@@ -179,13 +181,13 @@ def _described(
     (``initial``), what depends on the number of nodes (``sizes``) and on the timeout (``timeout``),
     its ``bugs``, and the ``header`` of its trace files.
     """
-    definition = _definition(protocol, network)
+    definition = _sweep_point_definition(protocol, network)
     sizes = {protocol.nodes: (protocol, definition)}
     if "nodes" in controls and isinstance(protocol.nodes_as_given, int):
         sizes |= variants(protocol, network, "nodes", range(1, MAX_NODES + 1))
     trace = Cluster(protocol, seed=0).trace
     options = {option["name"]: option for option in protocol.about["options"]}
-    timeout = _timeout(protocol, network, options) if "timeout" in controls else None
+    timeout = _timeout_control(protocol, network, options) if "timeout" in controls else None
     link = definition["config"]["network"]
     delay = link["one_way_delay_ms"]
     delay = [delay, delay] if isinstance(delay, (int, float)) else delay
@@ -215,15 +217,15 @@ def _described(
     }
 
 
-def _timeout(
+def _timeout_control(
     protocol: Protocol, network: Network | None, options: dict[str, Any]
 ) -> dict[str, Any] | None:
     """Describes the control "timeout", with ``limits`` for a range and ``values`` otherwise."""
-    name = next((name for name in _TIMEOUTS if name in options), None)
+    name = next((name for name in _TIMEOUT_LABELS if name in options), None)
     if name is None:
         return None
     now = canonical(protocol.options[name])
-    found = {"option": name, "title": _TIMEOUTS[name], "default": options[name]["default"]}
+    found = {"option": name, "title": _TIMEOUT_LABELS[name], "default": options[name]["default"]}
     if isinstance(now, list):
         return found | {"limits": [min(10, now[0]), 2 * now[1]], "experiments": {}}
     values = round_values(now)

@@ -45,14 +45,14 @@ _CONVENTIONS = {
 }
 # In a course, a reply that arrives exactly at its deadline is in time. In the engine the timer
 # would win that tie, so every message is one nanosecond early.
-_EARLY_MS = 1e-6
+_MESSAGE_HEAD_START_MS = 1e-6
 
 
-def _sum(terms: Iterable[tuple[str, float]]) -> str:
+def _format_sum(terms: Iterable[tuple[str, float]]) -> str:
     return " + ".join(f"{amount:g} {name}" for name, amount in terms)
 
 
-def _listed(nodes: Iterable[Label]) -> str:
+def _join_nodes(nodes: Iterable[Label]) -> str:
     return ", ".join(map(str, nodes))
 
 
@@ -99,21 +99,23 @@ class Election:
         leader = self.leader
         lines = [
             f"Node {leader.node} leads." if leader else f"No result: {leader.reason}.",
-            f"Messages: {self.total_messages} = {_sum(self.messages.items()) or 'none'}",
+            f"Messages: {self.total_messages} = {_format_sum(self.messages.items()) or 'none'}",
         ]
         if self.lost:
-            lines.append(f"  of these, never delivered: {_sum(self.lost.items())}")
+            lines.append(f"  of these, never delivered: {_format_sum(self.lost.items())}")
         if self.uncounted:
-            lines.append(f"  not counted: {_sum(self.uncounted.items())}")
+            lines.append(f"  not counted: {_format_sum(self.uncounted.items())}")
         if leader:
-            lines.append(f"Message delays: {self.message_delays:g} = {_sum(self.chain) or 'none'}")
+            lines.append(
+                f"Message delays: {self.message_delays:g} = {_format_sum(self.chain) or 'none'}"
+            )
         if overlap_ms := round(self.cluster.metrics["split_brain_ms"], 3):
             lines.append(f"Two nodes led at once for {overlap_ms:g} ms.")
         lines.append(f"(One message delay is {self.delay_ms:g} ms; seed {self.cluster.seed}.)")
         return "\n".join(lines)
 
 
-class _Causes:
+class _TimeoutCauses:
     """Watches a run, and records for each timeout the event that set its timer."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -121,7 +123,7 @@ class _Causes:
         self._events: dict[int, Event] = {}
         # For each node's timers, when they expire and the event that set them.
         self._timers: dict[Label, dict[str, tuple[float, int]]] = collections.defaultdict(dict)
-        self._set_in: dict[int, int] = {}
+        self._event_that_set_timer: dict[int, int] = {}
 
     def __call__(self, event: Event) -> None:
         self._events[event.step] = event
@@ -130,7 +132,7 @@ class _Causes:
         timers = self._timers[event.node]
         if event.kind == "timer":
             name = event.timer if event.peer is None else f"{event.timer} about {event.peer}"
-            self._set_in[event.step] = timers[name][1]
+            self._event_that_set_timer[event.step] = timers[name][1]
         for name, due_ms in self._cluster.node(event.node).timers_due_ms.items():
             if name not in timers or timers[name][0] != due_ms:
                 timers[name] = due_ms, event.step
@@ -142,7 +144,10 @@ class _Causes:
             if event.kind == "deliver":
                 name, step = event.message_kind, sent_in[event.message]
             elif event.kind == "timer":
-                name, step = f"for node {event.node}'s {event.timer} timeout", self._set_in[step]
+                name, step = (
+                    f"for node {event.node}'s {event.timer} timeout",
+                    self._event_that_set_timer[step],
+                )
             else:
                 name, step = f"until the {event.kind} at {event.at_ms:g} ms", 0
             links.append((name, event.at_ms - (self._events[step].at_ms if step else 0)))
@@ -163,20 +168,22 @@ def _conventions(protocol: Protocol | UserProtocol) -> _Conventions:
     return _CONVENTIONS[protocol.name]
 
 
-def _members(name: str, nodes: NodesLike, labels: Sequence[Label]) -> list[Label]:
+def _distinct_members(name: str, nodes: NodesLike, labels: Sequence[Label]) -> list[Label]:
     chosen = nodes_of(name, nodes)
     if len(set(chosen)) < len(chosen) or not set(chosen) <= set(labels):
-        raise ValueError(f"{name}={nodes!r}: must be among the nodes {_listed(labels)}, each once")
+        raise ValueError(
+            f"{name}={nodes!r}: must be among the nodes {_join_nodes(labels)}, each once"
+        )
     return chosen
 
 
-def _notice(cluster: Cluster, timer: str, detectors: Sequence[Label]) -> None:
+def _expire_detector_timers(cluster: Cluster, timer: str, detectors: Sequence[Label]) -> None:
     """Makes the detectors' timers expire now, and keeps the other followers from noticing."""
     waiting = [node.node for node in cluster.nodes.values() if timer in node.timers_due_ms]
     if not set(detectors) <= set(waiting):
         raise ValueError(
             f"noticed_by={list(detectors)}: must be live followers whose timer {timer!r} is "
-            f"running; these are {_listed(waiting) or 'none'}"
+            f"running; these are {_join_nodes(waiting) or 'none'}"
         )
     for node in waiting:
         if node not in detectors:
@@ -234,7 +241,7 @@ def run_election(
         delay_ms = options.get(conventions.reply_timeout, 20) / 2
     if milliseconds("delay_ms", delay_ms) < 0.01:
         raise ValueError(f"delay_ms={delay_ms!r}: must be at least 0.01")
-    detectors = [] if noticed_by is None else _members("noticed_by", noticed_by, labels)
+    detectors = [] if noticed_by is None else _distinct_members("noticed_by", noticed_by, labels)
     if noticed_by is not None and not detectors:
         raise ValueError(f"noticed_by={noticed_by!r}: must be at least one node")
     if detectors and isinstance(protocol, Protocol) and not protocol.about["fails_over"]:
@@ -247,16 +254,16 @@ def run_election(
         protocol, detectors = protocol.replace(**{starters: detectors}), []
     if crashed is None:
         crashed = [labels[-1]] if detectors else []
-    down = _members("crashed", crashed, labels)
+    down = _distinct_members("crashed", crashed, labels)
 
     cluster = Cluster(
         protocol,
-        network=Network(one_way_delay_ms=delay_ms - _EARLY_MS),
+        network=Network(one_way_delay_ms=delay_ms - _MESSAGE_HEAD_START_MS),
         initial_leader=max(down or labels) if detectors else None,
         actions=actions,
         seed=seed,
     )
-    causes = _Causes(cluster)
+    causes = _TimeoutCauses(cluster)
     stop_watching = cluster.observe(causes)
     if detectors:
         cluster.settle()
@@ -264,7 +271,7 @@ def run_election(
     for node in down:
         cluster.crash(node)
     if detectors:
-        _notice(cluster, conventions.detector, detectors)
+        _expire_detector_timers(cluster, conventions.detector, detectors)
 
     def has_ended(cluster: Cluster) -> bool:
         return cluster.agreed and all(
@@ -324,7 +331,7 @@ class Candidates:
             count = f"{len(voters or ())} of {len(self.logs)}"
             result = "is down" if voters is None else f"{outcome}, {count}"
             last_term = str(log[-1]) if log else "-"
-            rows.append([str(node), last_term, str(len(log)), result, _listed(voters or ())])
+            rows.append([str(node), last_term, str(len(log)), result, _join_nodes(voters or ())])
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
 
@@ -361,7 +368,7 @@ def who_can_win(
         raise ValueError(f"logs={logs!r}: must be one log for each node, such as [[1, 2], [1]]")
     by_node = dict(logs if isinstance(logs, Mapping) else enumerate(logs, 1))
     raft = PROTOCOLS["raft"](list(by_node), logs=list(by_node.values()), **options)
-    down = _members("crashed", crashed, raft.labels)
+    down = _distinct_members("crashed", crashed, raft.labels)
     start = Cluster(raft, seed=1)
     start.settle()
     for node in down:

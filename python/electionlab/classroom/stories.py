@@ -55,20 +55,20 @@ def _event_times(trace: Trace) -> Iterator[tuple[int, float]]:
     yield from zip(columns["step"].tolist(), (columns["time_ns"] / 1e6).tolist(), strict=True)
 
 
-class _Rows:
+class _RowCursor:
     """A cursor that searches forward through the rows of a trace."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.trace = cluster.trace
-        self._next = 0
+        self._next_index = 0
 
     def find(self, kind: str, **fields: Any) -> dict[str, Any]:
         """Returns the next trace row with this kind and these fields, or raises a LookupError."""
-        for index in range(self._next, len(self.trace)):
+        for index in range(self._next_index, len(self.trace)):
             row = self.trace.row(index)
             known = {**row.get("fields", {}), **row}
             if row["kind"] == kind and all(known.get(name) == v for name, v in fields.items()):
-                self._next = index + 1
+                self._next_index = index + 1
                 return row
         raise LookupError(f"the run has no further {kind} with {fields}")
 
@@ -84,22 +84,33 @@ def bully() -> Story:
     cluster.run_until_leader(agreed=True)
     agreed, took = cluster.event_count, cluster.now - 112
     cluster.run_for(60)
-    rows = _Rows(cluster)
-    return Story("Bully", cluster.trace, {
-        "The rule of Bully: the live node with the highest number leads.": 0,
-        "That is node 5. Its heartbeats tell the others that it is alive.":
+    rows = _RowCursor(cluster)
+    sentences = [
+        ("The rule of Bully: the live node with the highest number leads.", 0),
+        (
+            "That is node 5. Its heartbeats tell the others that it is alive.",
             rows.find("send", message_kind="Heartbeat")["step"],
-        "Node 5 crashes. The others do not know it yet.": rows.find("action")["step"],
-        "Node 2 hears no leader, so it asks every higher node: are you alive?":
+        ),
+        ("Node 5 crashes. The others do not know it yet.", rows.find("action")["step"]),
+        (
+            "Node 2 hears no leader, so it asks every higher node: are you alive?",
             rows.find("timer", node=2, timer="leader")["step"],
-        "Node 4 is higher than node 2, so it answers OK: leave it to me.":
+        ),
+        (
+            "Node 4 is higher than node 2, so it answers OK: leave it to me.",
             rows.find("send", node=4, message_kind="Ok")["step"],
-        "Node 4 asks node 5 as well. Nobody answers, because node 5 is down.":
+        ),
+        (
+            "Node 4 asks node 5 as well. Nobody answers, because node 5 is down.",
             rows.find("drop", node=5, peer=4)["step"],
-        "No higher node has answered in time, so node 4 leads.":
+        ),
+        (
+            "No higher node has answered in time, so node 4 leads.",
             rows.find("leader", node=4)["step"],
-        f"Every live node follows node 4, {took:.0f} ms after the crash.": agreed,
-    })  # fmt: skip
+        ),
+        (f"Every live node follows node 4, {took:.0f} ms after the crash.", agreed),
+    ]
+    return Story("Bully", cluster.trace, dict(sentences))
 
 
 def ring() -> Story:
@@ -112,23 +123,34 @@ def ring() -> Story:
     cluster.crash(5)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
-    rows = _Rows(cluster)
-    return Story("Ring", cluster.trace, {
-        "These nodes form a ring. In an election, each sends only to the next one.": 0,
-        "Node 5 leads, because it has the highest number.": 5,
-        "Node 5 crashes. The others do not know it yet.": rows.find("action")["step"],
-        "Node 2 hears no leader, so it sends a list around, with its own number on it.":
+    rows = _RowCursor(cluster)
+    sentences = [
+        ("These nodes form a ring. In an election, each sends only to the next one.", 0),
+        ("Node 5 leads, because it has the highest number.", 5),
+        ("Node 5 crashes. The others do not know it yet.", rows.find("action")["step"]),
+        (
+            "Node 2 hears no leader, so it sends a list around, with its own number on it.",
             rows.find("timer", node=2, timer="leader")["step"],
-        "Node 3 adds its number to the list and passes it on.":
+        ),
+        (
+            "Node 3 adds its number to the list and passes it on.",
             rows.find("deliver", node=3, message_kind="Election")["step"],
-        "Node 5 does not answer, so node 4 skips it.":
+        ),
+        (
+            "Node 5 does not answer, so node 4 skips it.",
             rows.find("timer", node=4, timer="ack")["step"],
-        "Node 1 adds its number too. Now the list has every live node.":
+        ),
+        (
+            "Node 1 adds its number too. Now the list has every live node.",
             rows.find("deliver", node=1, message_kind="Election")["step"],
-        "The list is back at node 2, which announces the highest on it: node 4.":
+        ),
+        (
+            "The list is back at node 2, which announces the highest on it: node 4.",
             rows.find("deliver", node=2, visited=[2, 3, 4, 1])["step"],
-        "Node 4 hears that it was chosen, so it leads.": rows.find("leader", node=4)["step"],
-    })  # fmt: skip
+        ),
+        ("Node 4 hears that it was chosen, so it leads.", rows.find("leader", node=4)["step"]),
+    ]
+    return Story("Ring", cluster.trace, dict(sentences))
 
 
 def raft() -> Story:
@@ -139,7 +161,7 @@ def raft() -> Story:
     cluster.crash("leader")
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
-    rows = _Rows(cluster)
+    rows = _RowCursor(cluster)
     first = rows.find("timer", timer="election")
     voter = rows.find("send", message_kind="VoteReply", granted=True)
     leader = rows.find("leader")
@@ -147,22 +169,38 @@ def raft() -> Story:
     crash = rows.find("action")
     second = rows.find("timer", timer="election")
     successor = rows.find("leader")
-    return Story("Raft", cluster.trace, {
-        "Five computers need one leader.": 0,
-        "Each node waits for a random time, its timeout. Its ring shows how much is left.": 0,
-        f"Node {first['node']} times out first, so it asks the others for their votes.":
+    sentences = [
+        ("Five computers need one leader.", 0),
+        ("Each node waits for a random time, its timeout. Its ring shows how much is left.", 0),
+        (
+            f"Node {first['node']} times out first, so it asks the others for their votes.",
             first["step"],
-        f"Each node has one vote per term. Node {voter['node']} still has its vote, "
-        "so it says yes.": voter["step"],
-        f"Three of five votes are a majority, so node {leader['node']} leads term 1.":
+        ),
+        (
+            f"Each node has one vote per term. Node {voter['node']} still has its vote, "
+            "so it says yes.",
+            voter["step"],
+        ),
+        (
+            f"Three of five votes are a majority, so node {leader['node']} leads term 1.",
             leader["step"],
-        "The leader sends heartbeats. Each one restarts the timeouts of the others.": beat["step"],
-        f"Node {crash['node']} crashes. The others do not know it yet.": crash["step"],
-        f"Node {second['node']} hears no heartbeat, so it times out and asks for votes in term 2.":
+        ),
+        (
+            "The leader sends heartbeats. Each one restarts the timeouts of the others.",
+            beat["step"],
+        ),
+        (f"Node {crash['node']} crashes. The others do not know it yet.", crash["step"]),
+        (
+            f"Node {second['node']} hears no heartbeat, "
+            "so it times out and asks for votes in term 2.",
             second["step"],
-        f"Three of five votes are enough again, so node {successor['node']} leads term 2.":
+        ),
+        (
+            f"Three of five votes are enough again, so node {successor['node']} leads term 2.",
             successor["step"],
-    })  # fmt: skip
+        ),
+    ]
+    return Story("Raft", cluster.trace, dict(sentences))
 
 
 def split_vote() -> Story:
@@ -172,23 +210,30 @@ def split_vote() -> Story:
     tie = cluster.event_count
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
-    rows = _Rows(cluster)
+    rows = _RowCursor(cluster)
     one = rows.find("timer", timer="election")
     two = rows.find("timer", timer="election")
     refusal = rows.find("send", message_kind="VoteReply", granted=False)
     again = rows.find("timer", timer="election")
     leader = rows.find("leader")
-    return Story("A split vote", cluster.trace, {
-        "Four computers this time. Two of them will time out almost together.": 0,
-        f"Node {one['node']} times out, so it asks for votes.": one["step"],
-        f"Node {two['node']} times out before it hears of that, so it asks too.": two["step"],
-        f"Node {refusal['node']} has voted for itself, so it says no to node {refusal['peer']}.":
+    sentences = [
+        ("Four computers this time. Two of them will time out almost together.", 0),
+        (f"Node {one['node']} times out, so it asks for votes.", one["step"]),
+        (f"Node {two['node']} times out before it hears of that, so it asks too.", two["step"]),
+        (
+            f"Node {refusal['node']} has voted for itself, "
+            f"so it says no to node {refusal['peer']}.",
             refusal["step"],
-        "Two votes against two. Three are needed, so nobody wins term 1.": tie,
-        f"Both wait for a new random time. Node {again['node']} times out first and asks again.":
+        ),
+        ("Two votes against two. Three are needed, so nobody wins term 1.", tie),
+        (
+            "Both wait for a new random time. "
+            f"Node {again['node']} times out first and asks again.",
             again["step"],
-        f"Node {leader['node']} has three of four votes, so it leads term 2.": leader["step"],
-    })  # fmt: skip
+        ),
+        (f"Node {leader['node']} has three of four votes, so it leads term 2.", leader["step"]),
+    ]
+    return Story("A split vote", cluster.trace, dict(sentences))
 
 
 def partition() -> Story:
@@ -211,57 +256,86 @@ def partition() -> Story:
     healed = cluster.event_count
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
-    rows = _Rows(cluster)
+    rows = _RowCursor(cluster)
     candidate = rows.find("timer", timer="election", epoch=2)
     rows.find("action", action="command", node=new)
     rows.find("note", node=new, note="delays_read_for_quorum")
     answer = rows.find("note", node=new, note="answers_queued_reads")
     down = rows.find("view", node=old, role="follower")
-    return Story("Two leaders", cluster.trace, {
-        f"Node {old} wins term 1, and then every node follows it.": split - 1,
-        f"The network splits. Node {old} still leads, but it reaches only node {friend}.": split,
-        f"Node {candidate['node']} hears no heartbeat, so it asks for votes in term 2.":
+    sentences = [
+        (f"Node {old} wins term 1, and then every node follows it.", split - 1),
+        (f"The network splits. Node {old} still leads, but it reaches only node {friend}.", split),
+        (
+            f"Node {candidate['node']} hears no heartbeat, so it asks for votes in term 2.",
             candidate["step"],
-        f"Node {new} has three of five votes, so it leads too. Node {old} cannot hear of it.":
+        ),
+        (
+            f"Node {new} has three of five votes, so it leads too. Node {old} cannot hear of it.",
             second,
-        "A client asks both leaders. Each one must first hear from a majority.": asked,
-        f"Node {new} hears from a majority, so it answers. Node {old} does not, so it must not.":
+        ),
+        ("A client asks both leaders. Each one must first hear from a majority.", asked),
+        (
+            f"Node {new} hears from a majority, so it answers. "
+            f"Node {old} does not, so it must not.",
             answer["step"],
-        f"The network heals, so node {old} can hear of term 2.": healed,
-        f"Term 2 is newer than its own, so node {old} steps down. One leader is left.":
+        ),
+        (f"The network heals, so node {old} can hear of term 2.", healed),
+        (
+            f"Term 2 is newer than its own, so node {old} steps down. One leader is left.",
             down["step"],
-    })  # fmt: skip
+        ),
+    ]
+    return Story("Two leaders", cluster.trace, dict(sentences))
 
 
 def paxos() -> Story:
     """The story of two proposers that outbid each other until a majority accepts one value."""
     protocol = catalog.Paxos(
-        3, proposers=[1, 2], propose_after_ms=20, stagger_ms=5, backoff_ms=(0, 40),
+        3,
+        proposers=[1, 2],
+        propose_after_ms=20,
+        stagger_ms=5,
+        backoff_ms=(0, 40),
         round_timeout_ms=1000,
-    )  # fmt: skip
+    )
     cluster = Cluster(protocol, seed=1, network=Network(one_way_delay_ms=10))
     cluster.run_until_leader(agreed=True)
     agreed = cluster.event_count
     cluster.run_for(30)
-    rows = _Rows(cluster)
-    return Story("Paxos and a duel", cluster.trace, {
-        "Three nodes must agree on one value: the number of their leader.": 0,
-        "Node 1 asks for a promise: ignore all ballots below my ballot 1.1.":
+    rows = _RowCursor(cluster)
+    sentences = [
+        ("Three nodes must agree on one value: the number of their leader.", 0),
+        (
+            "Node 1 asks for a promise: ignore all ballots below my ballot 1.1.",
             rows.find("timer", node=1, timer="propose")["step"],
-        "Node 2 asks too. Its ballot 1.2 means round 1 and node 2, so it is higher.":
+        ),
+        (
+            "Node 2 asks too. Its ballot 1.2 means round 1 and node 2, so it is higher.",
             rows.find("timer", node=2, timer="propose")["step"],
-        "Node 2 has promised ballot 1.2, so it refuses the lower ballot of node 1.":
+        ),
+        (
+            "Node 2 has promised ballot 1.2, so it refuses the lower ballot of node 1.",
             rows.find("send", node=2, message_kind="Nack")["step"],
-        "Node 2 has a majority of promises, so it asks: accept the value 2.":
+        ),
+        (
+            "Node 2 has a majority of promises, so it asks: accept the value 2.",
             rows.find("send", node=2, message_kind="Accept")["step"],
-        "Node 1 tries again with the higher ballot 2.1. The two are in a duel.":
+        ),
+        (
+            "Node 1 tries again with the higher ballot 2.1. The two are in a duel.",
             rows.find("timer", node=1, timer="backoff")["step"],
-        "A majority has accepted the value 2, so node 2 leads.":
+        ),
+        (
+            "A majority has accepted the value 2, so node 2 leads.",
             rows.find("leader", node=2)["step"],
-        "The promises tell node 1 of the value 2, so it must propose it too.":
+        ),
+        (
+            "The promises tell node 1 of the value 2, so it must propose it too.",
             rows.find("send", node=1, message_kind="Accept")["step"],
-        "Now every node knows that node 2 leads.": agreed,
-    })  # fmt: skip
+        ),
+        ("Now every node knows that node 2 leads.", agreed),
+    ]
+    return Story("Paxos and a duel", cluster.trace, dict(sentences))
 
 
 def zookeeper() -> Story:
@@ -273,26 +347,36 @@ def zookeeper() -> Story:
     cluster.crash("leader")
     cluster.run_until_leader()
     cluster.run_for(30)
-    rows = _Rows(cluster)
+    rows = _RowCursor(cluster)
     created = [rows.find("deliver", message_kind="Create") for _ in range(3)]
     leader = rows.find("leader")
     watched = [rows.find("deliver", message_kind="Exists") for _ in range(2)]
     crash = rows.find("action")
     over = rows.find("send", message_kind="WatchEvent")
     successor = rows.find("leader")
-    return Story("ZooKeeper's recipe", cluster.trace, {
-        "Three nodes connect to a service that all of them can reach.": 0,
-        "Each node creates an entry, a znode. The service numbers them as they arrive.":
+    sentences = [
+        ("Three nodes connect to a service that all of them can reach.", 0),
+        (
+            "Each node creates an entry, a znode. The service numbers them as they arrive.",
             created[-1]["step"],
-        f"Node {leader['node']} owns #0, the smallest znode, so it leads.": leader["step"],
-        "Each other node watches only the znode before its own.": watched[-1]["step"],
-        f"Node {crash['node']} crashes. Its znode stays until its session, the blue bar, runs out.":
+        ),
+        (f"Node {leader['node']} owns #0, the smallest znode, so it leads.", leader["step"]),
+        ("Each other node watches only the znode before its own.", watched[-1]["step"]),
+        (
+            f"Node {crash['node']} crashes. "
+            "Its znode stays until its session, the blue bar, runs out.",
             crash["step"],
-        f"The session is over, so the service deletes #0 and tells node {over['peer']}.":
+        ),
+        (
+            f"The session is over, so the service deletes #0 and tells node {over['peer']}.",
             over["step"],
-        f"Node {successor['node']} owns #1, now the smallest znode, so it leads.":
+        ),
+        (
+            f"Node {successor['node']} owns #1, now the smallest znode, so it leads.",
             successor["step"],
-    })  # fmt: skip
+        ),
+    ]
+    return Story("ZooKeeper's recipe", cluster.trace, dict(sentences))
 
 
 def lease() -> Story:
@@ -308,7 +392,7 @@ def lease() -> Story:
     cluster.run_for(60)
     cluster.resume(1)
     cluster.run_for(25)
-    rows = _Rows(cluster)
+    rows = _RowCursor(cluster)
     write = rows.find("send", node=1, message_kind="Write")
     pause = rows.find("action", action="pause")
     expiry = rows.find("note", note="lease_expires")
@@ -317,20 +401,20 @@ def lease() -> Story:
     late = rows.find("send", node=1, message_kind="Write")
     refused = rows.find("send", message_kind="WriteReply", accepted=False)
     node = successor["node"]
-    return Story("A lease and a fence", cluster.trace, {
-        "Node 1 holds a lease: it may lead until its blue ring runs out.": 4,
-        "The lease has a number, token 1. Each write to the resource carries it.":
-            write["step"],
-        "Node 1 freezes just before a write, so it cannot renew its lease.": pause["step"],
-        "The lease has run out, so the manager may give it to another node.": expiry["step"],
-        f"Node {node} gets the lease, with token 2, so it leads.": successor["step"],
-        f"Node {node} shows token 2 to the resource, which remembers the highest token.":
+    sentences = [
+        ("Node 1 holds a lease: it may lead until its blue ring runs out.", 4),
+        ("The lease has a number, token 1. Each write to the resource carries it.", write["step"]),
+        ("Node 1 freezes just before a write, so it cannot renew its lease.", pause["step"]),
+        ("The lease has run out, so the manager may give it to another node.", expiry["step"]),
+        (f"Node {node} gets the lease, with token 2, so it leads.", successor["step"]),
+        (
+            f"Node {node} shows token 2 to the resource, which remembers the highest token.",
             takeover["step"],
-        "Node 1 wakes up and writes with token 1, before it checks the clock.":
-            late["step"],
-        "The resource has already seen token 2, so it refuses this older write.":
-            refused["step"],
-    })  # fmt: skip
+        ),
+        ("Node 1 wakes up and writes with token 1, before it checks the clock.", late["step"]),
+        ("The resource has already seen token 2, so it refuses this older write.", refused["step"]),
+    ]
+    return Story("A lease and a fence", cluster.trace, dict(sentences))
 
 
 #: The stories by name, in a suitable order for teaching.

@@ -86,12 +86,12 @@ def grade(
     """
     if isinstance(task, str):
         task = tasks[task]
-    wanted = None if seeds is None else _Seeds(checked_seeds(seeds))
+    wanted = None if seeds is None else _AssignedSeeds(checked_seeds(seeds))
     several = [paths] if isinstance(paths, (str, os.PathLike)) else list(paths)
-    files, left_out = _files(several)
-    found = [_grade(file, task, wanted) for file in files]
+    files, left_out = _find_submissions(several)
+    found = [_grade_file(file, task, wanted) for file in files]
     return Grades(
-        _with_hints(found),
+        _add_copying_hints(found),
         left_out=left_out,
         nothing_from=() if wanted is None else wanted.unused(),
     )
@@ -129,7 +129,7 @@ def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
 # --- files ----------------------------------------------------------------------------------------
 
 
-class _File(NamedTuple):
+class _SubmittedFile(NamedTuple):
     """A trace file that a student has submitted.
 
     Attributes:
@@ -143,22 +143,24 @@ class _File(NamedTuple):
     names: Sequence[str]
 
 
-def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[str]]:
+def _find_submissions(
+    paths: Sequence[str | os.PathLike[str]],
+) -> tuple[list[_SubmittedFile], list[str]]:
     """Searches the given files and folders for submitted traces.
 
     Returns the trace files, and the names of the other files, which are skipped.
     """
-    found: list[_File] = []
+    found: list[_SubmittedFile] = []
     left_out: list[str] = []
     for given in paths:
         path = path_of("paths", given)
         if path.is_dir():
             before = len(found)
-            for name in sorted(_inside(path, left_out), key=lambda name: name.split("/")):
+            for name in sorted(_files_below(path, left_out), key=lambda name: name.split("/")):
                 match = _TRACE_NAME.fullmatch(os.path.basename(name))
                 if match:
                     who = name[: -len(match[1])]
-                    found.append(_File(path / name, shown(who, 200), who.split("/")))
+                    found.append(_SubmittedFile(path / name, shown(who, 200), who.split("/")))
                 else:
                     left_out.append(shown(path / name))
             if len(found) == before:
@@ -167,7 +169,7 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
         elif os.path.lexists(path):
             match = _TRACE_NAME.fullmatch(path.name)
             who = path.name[: -len(match[1])] if match else path.name
-            found.append(_File(path, shown(who, 200), [who, path.absolute().parent.name]))
+            found.append(_SubmittedFile(path, shown(who, 200), [who, path.absolute().parent.name]))
         else:
             raise ValueError(f"{shown(path)}: there is no such file")
     if not found:
@@ -179,7 +181,7 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
     ], left_out
 
 
-def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
+def _files_below(folder: Path, left_out: list[str]) -> Iterator[str]:
     """Yields the relative path of every file below a folder, with "/" on every system.
 
     Subfolders that are links, empty, unreadable or nested too deeply are added to `left_out`.
@@ -201,14 +203,14 @@ def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
             yield Path(base, name).relative_to(folder).as_posix()
 
 
-def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
+def _grade_file(file: _SubmittedFile, task: Task, seeds: _AssignedSeeds | None) -> _GradedFile:
     def judged(
         *criteria: Criterion, run: str = "", prefixes: _PrefixHashes | None = None
-    ) -> _Judged:
+    ) -> _GradedFile:
         plain = tuple(one._replace(said=shown(one.said)) for one in criteria)
-        return _Judged(Grade(file.who, task.name, plain, run), prefixes)
+        return _GradedFile(Grade(file.who, task.name, plain, run), prefixes)
 
-    def refused(text: str) -> _Judged:
+    def refused(text: str) -> _GradedFile:
         return judged(Criterion("file", False, text))
 
     seed = None if seeds is None else seeds.of(file.names)
@@ -224,7 +226,7 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
             options = any(rule.name == "options" and not rule.met for rule in rules)
             if options and (other := other_version(trace)):
                 grade = dataclasses.replace(grade, hint=f"{other}, whose defaults may differ")
-            return _Judged(grade)
+            return _GradedFile(grade)
         cluster = replayed(trace)
         valid = Criterion("file", True, f"replayed, {cluster.event_count} events")
         found = task.judge(cluster, seed=seed)
@@ -303,16 +305,16 @@ def checked_seeds(seeds: Mapping[str, int] | str | os.PathLike[str]) -> Mapping[
     return seeds
 
 
-class _Seeds:
+class _AssignedSeeds:
     """Looks up the seed that was assigned to the student who submitted a file."""
 
     def __init__(self, seeds: Mapping[str, int]) -> None:
-        self._names = {self._plain(name): name for name in seeds}
+        self._names = {self._normalise_name(name): name for name in seeds}
         self._seeds = seeds
-        self._used: set[str] = set()
+        self._students_seen: set[str] = set()
 
     @staticmethod
-    def _plain(name: str) -> str:
+    def _normalise_name(name: str) -> str:
         """Normalises the Unicode form and the letter case of a student's name."""
         return unicodedata.normalize("NFC", name).casefold().strip()
 
@@ -322,14 +324,14 @@ class _Seeds:
         Returns None if none of the names is on the class list.
         """
         for given in names:
-            name = self._names.get(self._plain(given))
+            name = self._names.get(self._normalise_name(given))
             if name is not None:
-                self._used.add(name)
+                self._students_seen.add(name)
                 return self._seeds[name]
         return None
 
     def unused(self) -> list[str]:
-        return [shown(name) for name in self._seeds if name not in self._used]
+        return [shown(name) for name in self._seeds if name not in self._students_seen]
 
 
 # --- runs that begin alike ------------------------------------------------------------------------
@@ -375,12 +377,12 @@ class _PrefixHashes(NamedTuple):
         return rows if 2 * rows >= shorter else 0
 
 
-class _Judged(NamedTuple):
+class _GradedFile(NamedTuple):
     grade: Grade
     prefixes: _PrefixHashes | None = None
 
 
-def _with_hints(judged: Sequence[_Judged]) -> Iterator[Grade]:
+def _add_copying_hints(judged: Sequence[_GradedFile]) -> Iterator[Grade]:
     for one, own in judged:
         alike = [
             (other.who, rows)

@@ -178,7 +178,7 @@ def chosen(answer: Collection[Any], findings: Mapping[Any, Finding], why: str) -
     first, more = findings[(extra or missed)[0]], len(extra) + len(missed) - 1
     said = f"you {'chose' if extra else 'left out'} {(extra or missed)[0]!r}, but {first.seen}."
     if more:
-        said += f" Your list has {more} more mistake{'s' * (more > 1)}."
+        said += f" Your list has {more} more {'mistakes' if more > 1 else 'mistake'}."
     return wrong(said, first.run, messages=first.messages)
 
 
@@ -188,7 +188,7 @@ def chosen(answer: Collection[Any], findings: Mapping[Any, Finding], why: str) -
 #: hint is printed next.
 _tries: dict[str, int] = {}
 #: The run that `check` showed last, if it has shown one.
-_shown: list[Cluster | Run] = []
+_last_shown_run: list[Cluster | Run] = []
 
 
 @explained
@@ -284,7 +284,7 @@ def check(name: str, answer: Any) -> None:
     else:
         print(f"{name}: not yet: {judgement.why}")
         if evidence := judgement._evidence:
-            _shown[:] = [evidence.run]
+            _last_shown_run[:] = [evidence.run]
             evidence.show()
         hint(name)
 
@@ -307,9 +307,9 @@ def last_run() -> Cluster | Run:
         >>> el.exercises.last_run().nodes[5].role
         'follower'
     """
-    if not _shown:
+    if not _last_shown_run:
         raise ValueError("there is no run yet: el.exercises.check shows one for a wrong answer")
-    return _shown[0]
+    return _last_shown_run[0]
 
 
 @explained
@@ -331,6 +331,15 @@ def hint(name: str) -> None:
 
 
 __all__ = [
-    "Exercise", "Judgement", "check", "find", "hint", "judge", "last_run", "lessons", "of_lesson",
-    "right", "wrong",
-]  # fmt: skip
+    "Exercise",
+    "Judgement",
+    "check",
+    "find",
+    "hint",
+    "judge",
+    "last_run",
+    "lessons",
+    "of_lesson",
+    "right",
+    "wrong",
+]

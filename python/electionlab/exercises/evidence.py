@@ -53,7 +53,9 @@ class Evidence:
     def lines(self) -> list[str]:
         """Describes the run in a few indented lines."""
         if isinstance(self.run, Run):
-            return [f"{n:>6}. {text}" for n, text in enumerate(_steps(self.run).values(), 1)]
+            return [
+                f"{n:>6}. {text}" for n, text in enumerate(_step_sentences(self.run).values(), 1)
+            ]
         trace = self.run.trace
         start_ms, end_ms = self.start_ms or 0.0, self.end_ms or trace.end_ms
         groups: dict[Any, list[_Event]] = {}
@@ -67,8 +69,12 @@ class Evidence:
         for is_kept, places in itertools.groupby(
             range(len(told)), ranked[:_MAX_LINES].__contains__
         ):
-            lines += [_line(told[place]) for place in places] if is_kept else [f"{'…':>9}"]
-        lines.append(_line([_Event(self.run.now, f"the run ends, and {_leaders(self.run)}")]))
+            lines += [_format_events(told[place]) for place in places] if is_kept else [f"{'…':>9}"]
+        lines.append(
+            _format_events(
+                [_Event(self.run.now, f"the run ends, and {_describe_leaders(self.run)}")]
+            )
+        )
         return lines
 
 
@@ -102,33 +108,35 @@ def _events(trace: Trace, messages: Sequence[str]) -> Iterator[_Event]:
             yield _Event(row.time_ms, text)
 
 
-def _line(events: Sequence[_Event]) -> str:
+def _format_events(events: Sequence[_Event]) -> str:
     first = events[0]
     text, nodes = first.text, {event.node for event in events}
-    s = "s" * (len(nodes) == 1)
+    s = "s" if len(nodes) == 1 else ""
     if first.receiver is not None:
         receivers = {event.receiver for event in events}
         if len(nodes) > 1 and len(receivers) > 1:
-            text = f"{_nodes(nodes)} send {len(events)} {text} messages"
+            text = f"{_name_nodes(nodes)} send {len(events)} {text} messages"
         else:
-            text = f"{_nodes(nodes)} send{s} {text} to {_nodes(receivers)}"
+            text = f"{_name_nodes(nodes)} send{s} {text} to {_name_nodes(receivers)}"
     elif first.group is not None:
-        again = f", {len(events)} times in all" * (len(events) > len(nodes))
-        text = f"{_nodes(nodes)} run{s} for election{again}"
+        again = f", {len(events)} times in all" if len(events) > len(nodes) else ""
+        text = f"{_name_nodes(nodes)} run{s} for election{again}"
     return f"{first.at_ms:>9.1f} ms  {text}"
 
 
-def _nodes(nodes: Iterable[Any]) -> str:
+def _name_nodes(nodes: Iterable[Any]) -> str:
     *others, last = map(str, sorted(nodes))
     return f"nodes {', '.join(others)} and {last}" if others else f"node {last}"
 
 
-def _leaders(cluster: Cluster) -> str:
+def _describe_leaders(cluster: Cluster) -> str:
     leaders = [node.node for node in cluster.nodes.values() if node.role == "leader"]
-    return f"{_nodes(leaders)} lead{'s' * (len(leaders) == 1)}" if leaders else "no node leads"
+    if not leaders:
+        return "no node leads"
+    return f"{_name_nodes(leaders)} {'leads' if len(leaders) == 1 else 'lead'}"
 
 
-def _steps(run: Run) -> dict[int, str]:
+def _step_sentences(run: Run) -> dict[int, str]:
     """Returns a sentence for each step of a run from the checker, by the step's number from 1.
 
     A step in which only time passes has no sentence.
@@ -159,17 +167,17 @@ def _rich_output(evidence: Evidence) -> Any:
         if isinstance(run, Run):
             captions = {
                 f"Step {place}: {sentence}": run.cluster(step).event_count
-                for place, (step, sentence) in enumerate(_steps(run).items(), 1)
+                for place, (step, sentence) in enumerate(_step_sentences(run).items(), 1)
             }
             return run.debug(view="simple", bookmarks=captions)
-        return {"text/html": _picture(evidence), "text/plain": "\n".join(evidence.lines())}
+        return {"text/html": _picture_html(evidence), "text/plain": "\n".join(evidence.lines())}
     except ModuleNotFoundError as error:
         if error.name not in EXTRAS:
             raise
         return None
 
 
-def _picture(evidence: Evidence) -> str:
+def _picture_html(evidence: Evidence) -> str:
     require("matplotlib")
     from electionlab import plot
     from electionlab.plot.svg_export import image_html

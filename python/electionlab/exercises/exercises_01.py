@@ -39,7 +39,7 @@ def _judge_leaders(answer: list[int]) -> Judgement:
     return chosen(answer, findings, "each side follows its highest node, so nodes 2 and 5 lead.")
 
 
-def _after(crashes: Iterable[Action], seed: int) -> tuple[bool, Cluster]:
+def _run_after_crashes(crashes: Iterable[Action], seed: int) -> tuple[bool, Cluster]:
     """Returns whether the nodes that survive the crashes follow a leader, and their run."""
     cluster = Cluster(PROTOCOLS["raft"](nodes=5), seed=seed, initial_leader=1)
     cluster.run(until=100)
@@ -62,14 +62,14 @@ def _after(crashes: Iterable[Action], seed: int) -> tuple[bool, Cluster]:
 def _judge_crashes(answer: list[Action]) -> Judgement:
     if any("restart_after_ms" in crash for crash in answer):
         raise ValueError("a node may not restart in this exercise")
-    recovers, cluster = _after(answer, seed=1)
+    recovers, cluster = _run_after_crashes(answer, seed=1)
     if recovers:
         return wrong(f"the remaining nodes follow node {cluster.leader}.", cluster)
     for fewer in itertools.combinations(answer, len(answer) - 1):
-        recovers, cluster = _after(fewer, seed=1)
+        recovers, cluster = _run_after_crashes(fewer, seed=1)
         if not recovers and cluster.leader is None:
             return wrong(f"{len(fewer)} of your crashes are already enough.", cluster, end_ms=1000)
-    cluster = _after(answer, seed=1)[1]
+    cluster = _run_after_crashes(answer, seed=1)[1]
     if cluster.leader is not None:
         return wrong(f"node {cluster.leader} still acts as leader.", cluster, end_ms=1000)
     left = 5 - len(answer)

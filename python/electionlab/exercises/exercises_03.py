@@ -9,10 +9,10 @@ from electionlab.exercises import Judgement, exercise, forms, right, takes, too,
 from electionlab.model.network import Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
-_WANTED = 20
+_MESSAGES_WANTED = 20
 
 
-def _elect(protocol: Protocol) -> Cluster:
+def _run_election(protocol: Protocol) -> Cluster:
     cluster = Cluster(protocol, seed=1)
     cluster.run_until_leader(1e9, agreed=True)
     return cluster
@@ -30,18 +30,18 @@ def _elect(protocol: Protocol) -> Cluster:
 """)
 @takes(forms.list_of(forms.node(7), length=7, distinct=True))
 def _judge_order(answer: list[int]) -> Judgement:
-    cluster = _elect(PROTOCOLS["chang_roberts"](nodes=7, order=answer))
+    cluster = _run_election(PROTOCOLS["chang_roberts"](nodes=7, order=answer))
     sent = cluster.metrics["messages"]["by_kind"]["Election"]["sent"]
-    if sent == _WANTED:
+    if sent == _MESSAGES_WANTED:
         return right(f"in this order, the numbers make {sent} hops in total.")
     return wrong(f"this order takes {sent} messages.", cluster, messages=["Election"])
 
 
-def _costs(nodes: int) -> tuple[int, int]:
+def _message_counts(nodes: int) -> tuple[int, int]:
     """Returns how many messages Peterson's protocol and Chang–Roberts send."""
     order = list(range(nodes, 0, -1))
     peterson, other = (
-        _elect(PROTOCOLS[name](nodes=nodes, order=order)).metrics["messages"]["sent"]
+        _run_election(PROTOCOLS[name](nodes=nodes, order=order)).metrics["messages"]["sent"]
         for name in ("peterson", "chang_roberts")
     )
     return peterson, other
@@ -61,7 +61,7 @@ def _costs(nodes: int) -> tuple[int, int]:
 @takes(forms.whole(2, 200))
 def _judge_crossing(answer: int) -> Judgement:
     def is_cheaper(nodes: int) -> bool:
-        peterson, other = _costs(nodes)
+        peterson, other = _message_counts(nodes)
         return peterson < other
 
     first = next(n for n in itertools.count(2) if all(map(is_cheaper, range(n, n + 5))))
@@ -70,7 +70,7 @@ def _judge_crossing(answer: int) -> Judgement:
             f"Peterson's protocol is cheaper with {first} nodes, but not with {first - 1}."
         )
     nodes = answer if answer < first else answer - 1
-    peterson, other = _costs(nodes)
+    peterson, other = _message_counts(nodes)
     return wrong(
         f"{too(answer, first)} With {nodes} nodes, Peterson's protocol sends {peterson} messages, "
         f"and Chang–Roberts sends {other}."

@@ -11,12 +11,12 @@ from electionlab.model.network import Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.sweeps import formulas
 
-_LATENCY_MS, _LOW_MS, _SHARE = 15, 150, 0.05
-_MEDIAN_MS, _LATE_MS, _LIMIT_MS, _RUNS = 40, 100, 1000, 200
+_LATENCY_MS, _LOWEST_TIMEOUT_MS, _MAX_SPLIT_SHARE = 15, 150, 0.05
+_MEDIAN_MS, _LATE_AFTER_MS, _LIMIT_MS, _RUNS = 40, 100, 1000, 200
 
 
-def _split(high_ms: int) -> float:
-    return formulas.split_vote_probability(5, 4, _LATENCY_MS / (high_ms - _LOW_MS))
+def _split_vote_probability(high_ms: int) -> float:
+    return formulas.split_vote_probability(5, 4, _LATENCY_MS / (high_ms - _LOWEST_TIMEOUT_MS))
 
 
 @exercise("""
@@ -30,18 +30,23 @@ def _split(high_ms: int) -> float:
     - the range must be a little more than ten times as wide as the latency. Add that to 150.
     - try formulas.split_vote_probability(5, 4, 15 / width) for width = 150, 151, ...
 """)
-@takes(forms.whole(_LOW_MS + 1))
+@takes(forms.whole(_LOWEST_TIMEOUT_MS + 1))
 def _judge_range(answer: int) -> Judgement:
-    least = next(high for high in range(_LOW_MS + 1, 10_000) if _split(high) <= _SHARE)
+    least = next(
+        high
+        for high in range(_LOWEST_TIMEOUT_MS + 1, 10_000)
+        if _split_vote_probability(high) <= _MAX_SPLIT_SHARE
+    )
     if answer != least:
         high = answer if answer < least else answer - 1
         return wrong(
-            f"{too(answer, least)} With a range of {_LOW_MS} to {high} ms, a split vote has a "
-            f"probability of {_split(high):.2%}."
+            f"{too(answer, least)} With a range of {_LOWEST_TIMEOUT_MS} to {high} ms, "
+            f"a split vote has a probability of {_split_vote_probability(high):.2%}."
         )
+    width_ms = least - _LOWEST_TIMEOUT_MS
     return right(
-        f"a range of {least - _LOW_MS} ms is {(least - _LOW_MS) / _LATENCY_MS:.1f} times "
-        f"the latency, and a split vote has a probability of {_split(least):.2%}."
+        f"a range of {width_ms} ms is {width_ms / _LATENCY_MS:.1f} times "
+        f"the latency, and a split vote has a probability of {_split_vote_probability(least):.2%}."
     )
 
 
@@ -78,7 +83,7 @@ def _judge_quick(answer: Protocol) -> Judgement:
         f"over {_RUNS} runs, the median recovery takes {in_ms(times[median], _LIMIT_MS)}, and the "
         f"95th percentile {in_ms(times[late], _LIMIT_MS)}."
     )
-    if times[median] <= _MEDIAN_MS and times[late] <= _LATE_MS:
+    if times[median] <= _MEDIAN_MS and times[late] <= _LATE_AFTER_MS:
         return right(said)
     seed, which = (median, "median") if times[median] > _MEDIAN_MS else (late, "95th percentile")
     cluster = _before_the_crash(answer, seed, record=True)

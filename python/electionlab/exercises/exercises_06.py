@@ -11,10 +11,10 @@ from electionlab.exercises import Judgement, exercise, forms, right, takes, wron
 from electionlab.model.quorums import Quorum
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
-_SHOWN_MS = 1500
+_SHOW_UNTIL_MS = 1500
 
 
-def _elects(protocol: Protocol, *actions: Action) -> tuple[set[int], Cluster]:
+def _leaders_after(protocol: Protocol, *actions: Action) -> tuple[set[int], Cluster]:
     """Starts a cluster with these actions. Returns who leads within five seconds, and the run."""
     cluster = Cluster(protocol, seed=1)
     cluster.run(until=1)
@@ -27,15 +27,17 @@ def _elects(protocol: Protocol, *actions: Action) -> tuple[set[int], Cluster]:
     return seen, cluster
 
 
-def _refuted(why: str, cluster: Cluster) -> Judgement:
-    return wrong(why, cluster, end_ms=_SHOWN_MS)
+def _reject_with_run(why: str, cluster: Cluster) -> Judgement:
+    return wrong(why, cluster, end_ms=_SHOW_UNTIL_MS)
 
 
 def _judge_crashes(raft: Protocol, nodes: Iterable[int], why: str) -> Judgement:
     for node in nodes:
-        leaders, cluster = _elects(raft, crash(node))
+        leaders, cluster = _leaders_after(raft, crash(node))
         if not leaders:
-            return _refuted(f"if node {node} crashes, the others cannot elect a leader.", cluster)
+            return _reject_with_run(
+                f"if node {node} crashes, the others cannot elect a leader.", cluster
+            )
     return right(why)
 
 
@@ -53,15 +55,15 @@ def _judge_partition(answer: Action) -> Judgement:
     if sorted(itertools.chain(*groups)) != [1, 2, 3, 4, 5]:
         raise ValueError("each of the nodes 1 to 5 must be in exactly one group")
     raft = PROTOCOLS["raft"](nodes=5)
-    leaders, cluster = _elects(raft, partition(*groups))
+    leaders, cluster = _leaders_after(raft, partition(*groups))
     if leaders:
-        return _refuted(f"node {min(leaders)} can still win an election.", cluster)
+        return _reject_with_run(f"node {min(leaders)} can still win an election.", cluster)
     for one, other in itertools.combinations(groups, 2):
         fewer = [g for g in groups if g not in (one, other)] + [one + other]
-        leaders, cluster = _elects(raft, partition(*fewer))
+        leaders, cluster = _leaders_after(raft, partition(*fewer))
         if not leaders:
             why = f"you can use fewer groups, for example by merging {one} and {other}."
-            return _refuted(why, cluster)
+            return _reject_with_run(why, cluster)
     return right(f"none of your {len(groups)} groups has a majority of the five nodes.")
 
 
@@ -81,11 +83,13 @@ def _judge_partition(answer: Action) -> Judgement:
 @takes(forms.instance(Quorum, "an el.Quorum"))
 def _judge_buildings(answer: Quorum) -> Judgement:
     raft = PROTOCOLS["raft"](nodes=6, quorum=answer)
-    leaders, cluster = _elects(raft, partition([1, 2, 3], [4, 5, 6]))
+    leaders, cluster = _leaders_after(raft, partition([1, 2, 3], [4, 5, 6]))
     if not leaders & {1, 2, 3}:
-        return _refuted("when the cable breaks, the first building has no leader.", cluster)
+        return _reject_with_run("when the cable breaks, the first building has no leader.", cluster)
     if leaders & {4, 5, 6}:
-        return _refuted("when the cable breaks, the second building also elects a leader.", cluster)
+        return _reject_with_run(
+            "when the cable breaks, the second building also elects a leader.", cluster
+        )
     why = "the first building can work alone, and the cluster survives a crash there."
     return _judge_crashes(raft, (1, 2, 3), why)
 
@@ -106,10 +110,12 @@ def _judge_sets(answer: list[list[int]]) -> Judgement:
     for one, other in itertools.combinations(answer, 2):
         if not set(one) & set(other):
             rest = [node for node in range(1, 5) if node not in one]
-            cluster = _elects(raft, partition(one, rest))[1]
-            return _refuted(f"{one} and {other} share no node, so each elects a leader.", cluster)
-    leaders, cluster = _elects(raft, partition([1, 2], [3], [4]))
+            cluster = _leaders_after(raft, partition(one, rest))[1]
+            return _reject_with_run(
+                f"{one} and {other} share no node, so each elects a leader.", cluster
+            )
+    leaders, cluster = _leaders_after(raft, partition([1, 2], [3], [4]))
     if not leaders & {1, 2}:
-        return _refuted("nodes 1 and 2 cannot elect a leader on their own.", cluster)
+        return _reject_with_run("nodes 1 and 2 cannot elect a leader on their own.", cluster)
     why = "any two of your quorums share a node, and the cluster survives any one crash."
     return _judge_crashes(raft, range(1, 5), why)

@@ -11,7 +11,7 @@ from electionlab.exercises import Judgement, exercise, forms, right, takes, wron
 from electionlab.exercises.elections import five_node_raft
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
-_WANTED = 8
+_LEADERSHIPS_WANTED = 8
 
 
 @exercise("""
@@ -38,10 +38,14 @@ def _judge_cuts(answer: list[Action]) -> Judgement:
     ):
         return wrong("your cuts do not leave three nodes fully connected to each other.", cluster)
     said = f"the number of leaderships in five seconds is {cluster.metrics['leaderships']}."
-    return right(said) if cluster.metrics["leaderships"] >= _WANTED else wrong(said, cluster)
+    return (
+        right(said)
+        if cluster.metrics["leaderships"] >= _LEADERSHIPS_WANTED
+        else wrong(said, cluster)
+    )
 
 
-def _starved(raft: Protocol) -> Cluster:
+def _leader_without_majority(raft: Protocol) -> Cluster:
     cluster = Cluster(raft, seed=2, initial_leader=4)
     cluster.run(until=10)
     cluster.crash(5)
@@ -49,7 +53,7 @@ def _starved(raft: Protocol) -> Cluster:
     return cluster
 
 
-def _comes_back(raft: Protocol) -> Cluster:
+def _rejoining_node(raft: Protocol) -> Cluster:
     cluster = Cluster(raft, seed=2, initial_leader=1)
     cluster.run(until=10)
     cluster.partition([5], [1, 2, 3, 4])
@@ -58,7 +62,7 @@ def _comes_back(raft: Protocol) -> Cluster:
     return cluster
 
 
-def _hears_nobody(raft: Protocol) -> Cluster:
+def _node_that_hears_nobody(raft: Protocol) -> Cluster:
     cluster = Cluster(raft, seed=2, initial_leader=1)
     cluster.run(until=10)
     cluster.cut([1, 2, 3, 4], 5)
@@ -79,9 +83,9 @@ def _hears_nobody(raft: Protocol) -> Cluster:
 @takes(five_node_raft)
 def _judge_options(answer: Protocol) -> Judgement:
     hard = {
-        "the starved leader": _starved,
-        "the node that rejoins": _comes_back,
-        "the node that cannot receive": _hears_nobody,
+        "the starved leader": _leader_without_majority,
+        "the node that rejoins": _rejoining_node,
+        "the node that cannot receive": _node_that_hears_nobody,
     }
     for what, begin in hard.items():
         cluster = begin(answer)
@@ -96,7 +100,7 @@ def _judge_options(answer: Protocol) -> Judgement:
     return right("in all three situations, the cluster keeps its leader or replaces it just once.")
 
 
-def _heard_by(nodes: int, hearing: int) -> Cluster:
+def _leader_heard_by(nodes: int, hearing: int) -> Cluster:
     cluster = Cluster(PROTOCOLS["raft"](nodes=nodes, pre_vote=True), seed=1, initial_leader=1)
     cluster.run(until=10)
     if hearing < nodes:
@@ -119,7 +123,7 @@ def _heard_by(nodes: int, hearing: int) -> Cluster:
 def _judge_function(answer: Callable[[int, int], bool]) -> Judgement:
     cases = [(n, k) for n in (3, 4, 5, 6, 7, 2) for k in range(1, n + 1)]
     for nodes, hearing in cases:
-        said, cluster = answer(nodes, hearing), _heard_by(nodes, hearing)
+        said, cluster = answer(nodes, hearing), _leader_heard_by(nodes, hearing)
         if said is not (cluster.metrics["leaderships"] > 1):
             why = (
                 f"your function returns {said} for n = {nodes} and k = {hearing}, but "

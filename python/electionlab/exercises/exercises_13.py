@@ -10,7 +10,7 @@ from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.sweeps import intervals
 
 _RUNS, _LIMIT_MS = 20, 2000
-_BACK_MS, _MESSAGES_PER_S, _QUIET_S = 250.0, 60.0, 20
+_MAX_DOWNTIME_MS, _MAX_MESSAGES_PER_S, _QUIET_PERIOD_S = 250.0, 60.0, 20
 _HEARTBEATS = ("Heartbeat", "HeartbeatReply")
 
 
@@ -80,15 +80,15 @@ def _judge_share(answer: float) -> Judgement:
 def _judge_raft(answer: Protocol) -> Judgement:
     waits_ms = [500 + 37 * seed for seed in range(40)]
     back, typical, crashed_ms = median_failover(answer, waits_ms, _LIMIT_MS)
-    if back > _BACK_MS:
+    if back > _MAX_DOWNTIME_MS:
         why = f"the median downtime is {in_ms(back, _LIMIT_MS)}. Here is a typical run."
         return wrong(why, typical, start_ms=max(crashed_ms - 50, 0))
     quiet = Cluster(answer, seed=1, initial_leader=1)
-    quiet.run(until=1000.0 * _QUIET_S)
-    a_second = quiet.metrics["messages"]["sent"] / _QUIET_S
+    quiet.run(until=1000.0 * _QUIET_PERIOD_S)
+    a_second = quiet.metrics["messages"]["sent"] / _QUIET_PERIOD_S
     if quiet.metrics["leader_changes"]:
         return wrong("the leader changes even when there are no faults.", quiet)
-    if a_second > _MESSAGES_PER_S:
+    if a_second > _MAX_MESSAGES_PER_S:
         why = f"the cluster sends {a_second:.0f} messages per second, which is too many."
         return wrong(why, quiet, messages=_HEARTBEATS, end_ms=500)
     return right(f"the median downtime is {back:.0f} ms, at {a_second:.0f} messages per second.")

@@ -13,7 +13,7 @@ from electionlab.model.network import Resource
 from electionlab.protocols.catalog import PROTOCOLS
 
 _NODES = 5
-_BULLY = ("Election", "Ok", "Coordinator")
+_BULLY_MESSAGES = ("Election", "Ok", "Coordinator")
 
 
 def _cut_off_leader(resource: Resource | None) -> tuple[bool, Cluster]:
@@ -25,7 +25,7 @@ def _cut_off_leader(resource: Resource | None) -> tuple[bool, Cluster]:
     return cluster.metrics["split_brain_ms"] > 0, cluster
 
 
-def _two_at_once() -> Finding:
+def _two_leaders_at_once() -> Finding:
     overlap, cluster = _cut_off_leader(None)
     return Finding(overlap, "a leader that is cut off keeps acting beside its successor", cluster)
 
@@ -71,7 +71,7 @@ def _highest_leads() -> Finding:
 
 
 _SENTENCES: dict[str, Callable[[], Finding]] = {
-    "a": _two_at_once,
+    "a": _two_leaders_at_once,
     "b": _leader_on_each_side,
     "c": _tokens_leave_one_leader,
     "d": _twice_round_the_ring,
@@ -105,7 +105,7 @@ def _judge_sentences(answer: list[str]) -> Judgement:
     - which nodes does node 2 ask? A message to a crashed node still counts.
     - node 2 gets no answer. Which node does it then tell that it has won?
 """)
-@takes(forms.list_of(forms.record(forms.name(_BULLY), forms.node(3), forms.node(3))))
+@takes(forms.list_of(forms.record(forms.name(_BULLY_MESSAGES), forms.node(3), forms.node(3))))
 def _judge_bully(answer: list[tuple[Any, ...]]) -> Judgement:
     cluster = Cluster(PROTOCOLS["bully"](nodes=3), seed=1, initial_leader=3)
     cluster.run(until=1)
@@ -114,7 +114,7 @@ def _judge_bully(answer: list[tuple[Any, ...]]) -> Judgement:
     cluster.run_until_leader(agreed=True)
     rows = map(cluster.trace.row, range(len(cluster.trace)))
     sent = [(r["message_kind"], r["node"], r["peer"]) for r in rows if r["kind"] == "send"]
-    if answer == [message for message in sent if message[0] in _BULLY]:
+    if answer == [message for message in sent if message[0] in _BULLY_MESSAGES]:
         return right("node 2 asks node 3, gets no answer, and tells node 1 that it has won.")
     why = "the real run has other messages, or has them in another order."
     for kind, sender, receiver in reversed(answer):
@@ -122,7 +122,7 @@ def _judge_bully(answer: list[tuple[Any, ...]]) -> Judgement:
             why = f"node {sender} would not ask node {receiver}, which is lower."
         if sender == 3:
             why = "node 3 has crashed, so it cannot send anything."
-    return wrong(why, cluster, messages=_BULLY)
+    return wrong(why, cluster, messages=_BULLY_MESSAGES)
 
 
 @exercise("""

@@ -8,7 +8,7 @@ from electionlab.model.network import Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.sweeps.run import sweep
 
-_TRIALS, _MAX_LATE = 4000, 0.01
+_TRIALS, _MAX_LATE_SHARE = 4000, 0.01
 #: For each network, its range of one-way delays and the time that a failover may take, in ms.
 _GOALS = {"fast": ((5, 15), 420), "slow": ((30, 90), 2000)}
 
@@ -58,7 +58,7 @@ def _judge_backoff(answer: Protocol) -> Judgement:
             progress=False,
         )
         late = trials.column("censored")
-        if late.mean() > _MAX_LATE:
+        if late.mean() > _MAX_LATE_SHARE:
             trial = int(trials.column("trial")[late.argmax()])
             why = (
                 f"on the {name} network, {late.mean():.1%} of {_TRIALS:,} failovers take longer "

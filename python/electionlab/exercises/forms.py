@@ -29,7 +29,7 @@ def short(said: object, most: int = 70) -> str:
     return text if len(text) <= most else f"{text[: most - 1]}…"
 
 
-def _is_not(said: object, what: str) -> ValueError:
+def _wrong_form_error(said: object, what: str) -> ValueError:
     return ValueError(f"{short(said)} is {'text, ' if isinstance(said, str) else ''}not {what}")
 
 
@@ -41,7 +41,7 @@ def anything(said: T) -> T:
 def truth(said: Any) -> bool:
     """Reads True or False, also from NumPy."""
     if type(said).__name__ not in ("bool", "bool_"):
-        raise _is_not(said, "True or False")
+        raise _wrong_form_error(said, "True or False")
     return bool(said)
 
 
@@ -50,7 +50,7 @@ def number(low: float = 0, high: float = 10**12) -> Form[float]:
 
     def read(said: Any) -> float:
         if isinstance(said, bool) or not isinstance(said, (numbers.Real, decimal.Decimal)):
-            raise _is_not(said, "a number")
+            raise _wrong_form_error(said, "a number")
         value: Any = said
         if not low <= value <= high:
             raise ValueError(f"{short(said)} is not between {low:,} and {high:,}")
@@ -65,7 +65,7 @@ def whole(low: int = 0, high: int = 10**9) -> Form[int]:
     def read(said: Any) -> int:
         value = number(low, high)(said)
         if not math.isclose(value, round(value)):
-            raise _is_not(said, "a whole number")
+            raise _wrong_form_error(said, "a whole number")
         return round(value)
 
     return read
@@ -78,7 +78,7 @@ def node(count: int) -> Form[int]:
         try:
             return whole(1, count)(said)
         except ValueError:
-            raise _is_not(said, f"one of the nodes 1 to {count}") from None
+            raise _wrong_form_error(said, f"one of the nodes 1 to {count}") from None
 
     return read
 
@@ -100,7 +100,7 @@ def list_of(item: Form[T], *, length: int | None = None, distinct: bool = False)
 
     def read(said: Any) -> list[T]:
         if isinstance(said, (str, bytes, Mapping)) or not isinstance(said, Iterable):
-            raise _is_not(said, "a list")
+            raise _wrong_form_error(said, "a list")
         items = [item(each) for each in said]
         if length is not None and len(items) != length:
             raise ValueError(f"the length of {short(items)} is {len(items)}, not {length}")
@@ -122,7 +122,7 @@ def record(*fields: Form[Any]) -> Form[tuple[Any, ...]]:
 
     def read(said: Any) -> tuple[Any, ...]:
         if not isinstance(said, (tuple, list)) or len(said) != len(fields):
-            raise _is_not(said, f"a tuple of {len(fields)} values")
+            raise _wrong_form_error(said, f"a tuple of {len(fields)} values")
         return tuple(field(each) for field, each in zip(fields, said, strict=True))
 
     return read
@@ -133,7 +133,7 @@ def instance(kind: type[T], what: str) -> Form[T]:
 
     def read(said: Any) -> T:
         if not isinstance(said, kind):
-            raise _is_not(said, what)
+            raise _wrong_form_error(said, what)
         return said
 
     return read
@@ -144,7 +144,7 @@ def action(kind: str) -> Form[Action]:
 
     def read(said: Any) -> Action:
         if not isinstance(said, Action) or said["action"] != kind:
-            raise _is_not(said, f"an el.actions.{kind}(...)")
+            raise _wrong_form_error(said, f"an el.actions.{kind}(...)")
         return said
 
     return read
@@ -156,7 +156,7 @@ def protocol(kind: str, count: int) -> Form[Protocol]:
     def read(said: Any) -> Protocol:
         wanted = PROTOCOLS[kind]
         if type(said) is not wanted or list(said.labels) != list(range(1, count + 1)):
-            raise _is_not(said, f"an el.{wanted.__name__}(nodes={count}, ...)")
+            raise _wrong_form_error(said, f"an el.{wanted.__name__}(nodes={count}, ...)")
         return said
 
     return read
@@ -175,7 +175,7 @@ def function(parameters: str, returns: Form[T]) -> Form[Callable[..., T]]:
 
     def read(said: Any) -> Callable[..., T]:
         if not callable(said):
-            raise _is_not(said, "a function")
+            raise _wrong_form_error(said, "a function")
         try:
             inspect.signature(said).bind(*parameters.split(", "))
         except TypeError:
@@ -188,7 +188,7 @@ def function(parameters: str, returns: Form[T]) -> Form[Callable[..., T]]:
             try:
                 result = said(*arguments)
             except Exception as error:
-                problem = f"{type(error).__name__}{_place(error)}: {str(error)[:200]}"
+                problem = f"{type(error).__name__}{_line_of_error(error)}: {str(error)[:200]}"
                 raise ValueError(f"for {given}, your function raises {problem}") from error
             try:
                 return returns(result)
@@ -201,7 +201,7 @@ def function(parameters: str, returns: Form[T]) -> Form[Callable[..., T]]:
     return read
 
 
-def _place(error: Exception) -> str:
+def _line_of_error(error: Exception) -> str:
     """Names the line of the student's function at which an exception was raised."""
     frames = traceback.extract_tb(error.__traceback__)[1:]
     return f" in line {frames[0].lineno}" if frames else ""

@@ -28,13 +28,13 @@ class Exhibits(Named[Exhibit]):
     kind = "exhibit"
 
 
-def _collect(*families: Sequence[Exhibit]) -> Exhibits:
+def _collect_exhibits(*families: Sequence[Exhibit]) -> Exhibits:
     every = sorted((e for family in families for e in family), key=lambda e: _GROUPS.index(e.group))
     return Exhibits({exhibit.name: exhibit for exhibit in every})
 
 
 #: Every documented bug (exhibit) by name, ordered by the exhibit's `group`.
-EXHIBITS: Exhibits = _collect(
+EXHIBITS: Exhibits = _collect_exhibits(
     raft.EXHIBITS, raft_log.EXHIBITS, services.EXHIBITS, classics.EXHIBITS
 )
 

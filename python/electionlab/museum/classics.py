@@ -10,8 +10,8 @@ from electionlab.checker.search import Bounds, Budget, Timing
 from electionlab.museum.exhibit import Exhibit, exhibit
 from electionlab.protocols.catalog import Bully, Paxos, Ring
 
-_IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
-_EARLY_OR_LATE = Timing(tick_ms=5, one_way_delay_ms=(5, 10))
+_PUNCTUAL_TIMING = Timing(tick_ms=10, one_way_delay_ms=10)
+_JITTERY_TIMING = Timing(tick_ms=5, one_way_delay_ms=(5, 10))
 _ONE_ROUND = Bounds(epoch=1003, copies=1)
 
 
@@ -41,7 +41,7 @@ def _paxos(**options: Any) -> Paxos:
     return Paxos(3, proposers=[1, 3], **options)
 
 
-def _without_backoff(*proposers: int) -> Paxos:
+def _paxos_without_backoff(*proposers: int) -> Paxos:
     return Paxos(
         3,
         proposers=proposers,
@@ -87,7 +87,7 @@ def a_value_is_chosen(state: CheckedState) -> bool:
 
 # --- the exhibits ---------------------------------------------------------------------------------
 
-_BULLY = (
+_BULLY_EXHIBITS = (
     exhibit(
         """
         bully-in-a-partition (A): Bully elects a leader on each side of a partition
@@ -114,7 +114,7 @@ _BULLY = (
         repaired=_bully(minimum_nodes=2),
         breaks="one_leader_at_a_time",
         faults=Budget(partitions=1),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         initial_leader=3,
         length=18,
     ),
@@ -172,7 +172,7 @@ _BULLY = (
         repaired=_bully(),
         breaks="one_leader_at_a_time",
         faults=Budget(reboots=1),
-        timing=_EARLY_OR_LATE,
+        timing=_JITTERY_TIMING,
         initial_leader=3,
         length=5,
     ),
@@ -196,7 +196,7 @@ _BULLY = (
         repaired=_bully(),
         breaks=one_election_at_a_time,
         faults=Budget(crashes=1, restarts=0),
-        timing=_EARLY_OR_LATE,
+        timing=_JITTERY_TIMING,
         length=2,
     ),
     exhibit(
@@ -218,13 +218,13 @@ _BULLY = (
         breaks=the_living_agree_on_a_live_leader,
         eventually=True,
         faults=Budget(crashes=2, restarts=0),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         length=(20, 0),
     ),
 )
 
-_ring_exhibit = functools.partial(exhibit, repaired=_ring(), timing=_IN_TIME)
-_RINGS = (
+_ring_exhibit = functools.partial(exhibit, repaired=_ring(), timing=_PUNCTUAL_TIMING)
+_RING_EXHIBITS = (
     _ring_exhibit(
         """
         ring-first-on-list-leads (textbook): If the first node on the list wins, every initiator
@@ -306,7 +306,7 @@ _RINGS = (
 _paxos_exhibit = functools.partial(
     exhibit, repaired=_paxos(), breaks="one_value_chosen", bounds=_ONE_ROUND
 )
-_PAXOS = (
+_PAXOS_EXHIBITS = (
     _paxos_exhibit(
         """
         paxos-duel (A): Two proposers outbid each other forever
@@ -323,12 +323,12 @@ _PAXOS = (
         Fix: A single proposer has no rival to outbid it
         """,
         flag="proposers=(1, 2)",
-        broken=_without_backoff(1, 2),
-        repaired=_without_backoff(1),
+        broken=_paxos_without_backoff(1, 2),
+        repaired=_paxos_without_backoff(1),
         breaks=a_value_is_chosen,
         eventually=True,
         bounds=Bounds(states=20_000),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         length=(12, 10),
     ),
     _paxos_exhibit(
@@ -384,4 +384,4 @@ _PAXOS = (
     ),
 )
 
-EXHIBITS: tuple[Exhibit, ...] = (*_BULLY, *_RINGS, *_PAXOS)
+EXHIBITS: tuple[Exhibit, ...] = (*_BULLY_EXHIBITS, *_RING_EXHIBITS, *_PAXOS_EXHIBITS)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-_WIDTH = 100
+_LINE_WIDTH = 100
 
 
 @explained
@@ -204,7 +204,7 @@ class Beside:
             for title, notes in zip(("broken", "repaired"), self.notes, strict=True):
                 said = "; ".join(notes) or "gives no reason"
                 lines += textwrap.wrap(
-                    f"{title}: {said}", _WIDTH, initial_indent="  ", subsequent_indent="      "
+                    f"{title}: {said}", _LINE_WIDTH, initial_indent="  ", subsequent_indent="      "
                 )
         elif self.refused is None or self.parts < self.refused[0]:
             lines.append(
@@ -248,16 +248,20 @@ class Shown:
 
     def beside(self) -> Beside:
         """Replays the run with the repaired protocol, and finds where the replay first differs."""
-        return self._beside
+        return self._compare_with_repaired
 
     @functools.cached_property
-    def _beside(self) -> Beside:
+    def _compare_with_repaired(self) -> Beside:
         run = self.run.taken_by(self.exhibit.broken)[0]
         other, ends = run.taken_by(self.exhibit.repaired)
         both = [(here, other.states[end]) for here, end in zip(run.states, ends, strict=False)]
         notes = run.notes()
-        repaired_notes = [_joined(other.notes()[a:b]) for a, b in itertools.pairwise(ends)]
-        seen = (step for step, (here, there) in enumerate(both) if _seen(here) != _seen(there))
+        repaired_notes = [_flatten_notes(other.notes()[a:b]) for a, b in itertools.pairwise(ends)]
+        seen = (
+            step
+            for step, (here, there) in enumerate(both)
+            if _visible_state(here) != _visible_state(there)
+        )
         said = (
             step for step, there in enumerate(repaired_notes, 1) if tuple(notes[step - 1]) != there
         )
@@ -293,25 +297,25 @@ class Shown:
     def __str__(self) -> str:
         exhibit = self.exhibit
         lines = [f"{exhibit.title} ({exhibit.name})", ""]
-        lines += [*textwrap.wrap(exhibit.story, _WIDTH, break_on_hyphens=False), ""]
+        lines += [*textwrap.wrap(exhibit.story, _LINE_WIDTH, break_on_hyphens=False), ""]
         for source in exhibit.sources:
             lines += textwrap.wrap(
-                f"Source: {source}", _WIDTH, break_long_words=False, break_on_hyphens=False
+                f"Source: {source}", _LINE_WIDTH, break_long_words=False, break_on_hyphens=False
             )
         if exhibit.hides:
             lines += textwrap.wrap(
-                f"Where it is harmless: {exhibit.hides}", _WIDTH, break_on_hyphens=False
+                f"Where it is harmless: {exhibit.hides}", _LINE_WIDTH, break_on_hyphens=False
             )
         lines += ["", f"With the flag {exhibit.flag}: {_verdict(self.broken)}"]
         lines += [f"Without it: {_verdict(self.repaired)}", "", str(self.run), ""]
         return "\n".join([*lines, str(self.beside())])
 
 
-def _joined(notes: Sequence[Sequence[str]]) -> tuple[str, ...]:
+def _flatten_notes(notes: Sequence[Sequence[str]]) -> tuple[str, ...]:
     return tuple(itertools.chain.from_iterable(notes))
 
 
-def _seen(state: CheckedState) -> Any:
+def _visible_state(state: CheckedState) -> Any:
     """Returns the externally visible part of a state, which excludes the nodes' memory.
 
     The resource's fencing mode is left out too, because it is a setting and not an outcome.

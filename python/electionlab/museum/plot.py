@@ -21,7 +21,7 @@ from electionlab.plot.space_time import plot_space_time
 if TYPE_CHECKING:
     from electionlab.museum import Shown
 
-_WIDTH_IN, _LEFT_IN, _LANE_IN = 8.6, 1.0, 0.72
+_WIDTH_IN, _LEFT_MARGIN_IN, _LANE_HEIGHT_IN = 8.6, 1.0, 0.72
 
 
 @sizes.sized
@@ -95,12 +95,12 @@ def _share_legend(upper: Axes, lower: Axes) -> None:
 def _new_axes(nodes: int) -> list[Axes]:
     form = sizes.current()
     above, below = 0.62, 1.35 if form.columns else 0.62
-    own = max(_LANE_IN * nodes, 2.4) * form.height_share
-    width = form.width_in or _LEFT_IN + _WIDTH_IN + style.LEGEND_WIDTH_IN
-    drawing = width - _LEFT_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
+    own = max(_LANE_HEIGHT_IN * nodes, 2.4) * form.height_share
+    width = form.width_in or _LEFT_MARGIN_IN + _WIDTH_IN + style.LEGEND_WIDTH_IN
+    drawing = width - _LEFT_MARGIN_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
     height = 2 * (above + own + below)
     figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=TrueTypeFigure)
     return [
-        figure.add_axes((_LEFT_IN / width, bottom / height, drawing / width, own / height))
+        figure.add_axes((_LEFT_MARGIN_IN / width, bottom / height, drawing / width, own / height))
         for bottom in (height - above - own, below)
     ]

@@ -56,16 +56,16 @@ def replaced_leaders_answer_no_read(before: CheckedState, after: CheckedState) -
     """
     newest = max((n["epoch"] for n in after.nodes if n["role"] == "leader"), default=0)
     return not any(
-        _answered(new) > _answered(old) + _waiting(old) and new["epoch"] < newest
+        _reads_answered(new) > _reads_answered(old) + _reads_waiting(old) and new["epoch"] < newest
         for old, new in zip(before.nodes, after.nodes, strict=True)
     )
 
 
-def _answered(node: Mapping[str, Any]) -> int:
+def _reads_answered(node: Mapping[str, Any]) -> int:
     return int(node["memory"]["extensions"]["reads"]["answered"])
 
 
-def _waiting(node: Mapping[str, Any]) -> int:
+def _reads_waiting(node: Mapping[str, Any]) -> int:
     return int(node["memory"]["extensions"]["reads"]["waiting"])
 
 
@@ -80,14 +80,14 @@ COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_m
 
 # --- votes and quorums ----------------------------------------------------------------------------
 
-_BEHIND: dict[str, Any] = {"logs": [[1], [1, 1], [1, 1]], "terms": [1, 1, 1]}
-_LONG_AND_OLD: dict[str, Any] = {"logs": [[1, 1, 1], [2, 2], [2, 2]], "terms": [1, 2, 2]}
+_ONE_LOG_BEHIND: dict[str, Any] = {"logs": [[1], [1, 1], [1, 1]], "terms": [1, 1, 1]}
+_LONG_AND_OLD_LOG: dict[str, Any] = {"logs": [[1, 1, 1], [2, 2], [2, 2]], "terms": [1, 2, 2]}
 
-_vote = functools.partial(
+_vote_exhibit = functools.partial(
     exhibit, repaired=Raft(3), breaks="one_leader_per_epoch", bounds=_ONE_TERM
 )
-_VOTES = (
-    _vote(
+_VOTE_EXHIBITS = (
+    _vote_exhibit(
         """
         double-vote (A): Nodes vote twice in one term, so two leaders are elected
 
@@ -102,7 +102,7 @@ _VOTES = (
         """,
         length=6,
     ),
-    _vote(
+    _vote_exhibit(
         """
         vote-not-persisted (A): A voter forgets its vote in a crash and votes again
 
@@ -121,7 +121,7 @@ _VOTES = (
         faults=Budget(reboots=1),
         length=7,
     ),
-    _vote(
+    _vote_exhibit(
         """
         candidacy-not-persisted (A): A candidate forgets in a crash that it voted for itself
 
@@ -137,7 +137,7 @@ _VOTES = (
         faults=Budget(reboots=1),
         length=7,
     ),
-    _vote(
+    _vote_exhibit(
         """
         vote-cleared-by-leader (A): A node clears its vote when it hears from the leader
 
@@ -153,7 +153,7 @@ _VOTES = (
         """,
         length=7,
     ),
-    _vote(
+    _vote_exhibit(
         """
         vote-cleared-on-step-down (A): A node clears its vote when it steps down within a term
 
@@ -176,7 +176,7 @@ _VOTES = (
         length=12,
         hidden=Raft(3, mutations={"vote_cleared_on_step_down"}),
     ),
-    _vote(
+    _vote_exhibit(
         """
         quorum-of-one (A): With a quorum of one, both nodes elect themselves
 
@@ -195,7 +195,7 @@ _VOTES = (
         repaired=Raft(2),
         length=2,
     ),
-    _vote(
+    _vote_exhibit(
         """
         half-quorum (A): If half of the votes are enough, each half elects a leader
 
@@ -217,7 +217,7 @@ _VOTES = (
         length=6,
         hidden=Raft(3, witnesses=[3], quorum=Quorum.at_least(2)),
     ),
-    _vote(
+    _vote_exhibit(
         """
         no-log-check (A): A node that lacks a committed entry becomes leader
 
@@ -232,12 +232,12 @@ _VOTES = (
 
         Fix: The voter refuses a candidate whose log is behind its own
         """,
-        repaired=Raft(3, **_BEHIND),
+        repaired=Raft(3, **_ONE_LOG_BEHIND),
         breaks=leader_has_every_committed_entry,
         bounds=Bounds(epoch=2, copies=1),
         length=3,
     ),
-    _vote(
+    _vote_exhibit(
         """
         length-only-log-check (A): A node with a longer but older log becomes leader
 
@@ -252,12 +252,12 @@ _VOTES = (
 
         Fix: The voter compares the last terms first, so it refuses
         """,
-        repaired=Raft(3, **_LONG_AND_OLD),
+        repaired=Raft(3, **_LONG_AND_OLD_LOG),
         breaks=leader_has_every_committed_entry,
         bounds=Bounds(epoch=3, copies=1, depth=6),
         length=3,
     ),
-    _vote(
+    _vote_exhibit(
         """
         answers-counted (B): A candidate counts a duplicated vote twice
 
@@ -279,7 +279,7 @@ _VOTES = (
         length=8,
         hidden=Raft(3, witnesses=[3], mutations={"answers_counted"}),
     ),
-    _vote(
+    _vote_exhibit(
         """
         stale-grants-counted (B): A candidate counts a vote from an earlier term
 
@@ -296,7 +296,7 @@ _VOTES = (
         bounds=Bounds(epoch=2, copies=1, depth=9),
         length=7,
     ),
-    _vote(
+    _vote_exhibit(
         """
         two-term-variables (B): A node with two term variables goes back a term and votes twice
 
@@ -318,18 +318,20 @@ _VOTES = (
 
 # --- leaders that are disturbed, and leaders that stay too long -----------------------------------
 
-_ISOLATED = Budget(partitions=1, partition_family=[[{1, 2}, {3}]])
+_NODE_3_ISOLATED = Budget(partitions=1, partition_family=[[{1, 2}, {3}]])
 _BAD_LINK = Budget(partitions=1, partition_family=[[{1}, {3}]])
-_CUT_OFF = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
-_WATCHED: dict[str, Any] = {
+_NODE_1_ISOLATED = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
+_QUORUM_TIMEOUT_OPTIONS: dict[str, Any] = {
     "election_timeout_ms": (60, 70),
     "heartbeat_interval_ms": 10,
     "quorum_timeout_ms": 30,
 }
 
-_leadership = functools.partial(exhibit, timing=IN_TIME, initial_leader=1, bounds=Bounds(epoch=2))
-_LEADERSHIP = (
-    _leadership(
+_leadership_exhibit = functools.partial(
+    exhibit, timing=IN_TIME, initial_leader=1, bounds=Bounds(epoch=2)
+)
+_LEADERSHIP_EXHIBITS = (
+    _leadership_exhibit(
         """
         no-prevote (A): A node rejoins with a higher term and unseats a healthy leader
 
@@ -347,10 +349,10 @@ _LEADERSHIP = (
         broken=Raft(3, **COARSE),
         repaired=Raft(3, **COARSE, pre_vote=True),
         breaks=node_1_leads,
-        faults=_ISOLATED,
+        faults=_NODE_3_ISOLATED,
         length=13,
     ),
-    _leadership(
+    _leadership_exhibit(
         """
         one-bad-link (A): One broken link unseats the leader
 
@@ -374,7 +376,7 @@ _LEADERSHIP = (
         faults=_BAD_LINK,
         length=15,
     ),
-    _leadership(
+    _leadership_exhibit(
         """
         removed-server-campaigns (B): A removed server runs for election and unseats the leader
 
@@ -393,7 +395,7 @@ _LEADERSHIP = (
         faults=Budget(partitions=1, partition_family=[[{1, 2, 3}, {4}]]),
         length=15,
     ),
-    _leadership(
+    _leadership_exhibit(
         """
         coarse-check-quorum (B): A leader checks its quorum too rarely and steps down too late
 
@@ -409,13 +411,13 @@ _LEADERSHIP = (
         Fix: The leader checks twice per election timeout, so it steps down in time
         """,
         flag="quorum_timeout_ms=60",
-        broken=Raft(3, **(_WATCHED | {"quorum_timeout_ms": 60}), check_quorum=True),
-        repaired=Raft(3, **_WATCHED, check_quorum=True),
+        broken=Raft(3, **(_QUORUM_TIMEOUT_OPTIONS | {"quorum_timeout_ms": 60}), check_quorum=True),
+        repaired=Raft(3, **_QUORUM_TIMEOUT_OPTIONS, check_quorum=True),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
+        faults=_NODE_1_ISOLATED,
         length=30,
     ),
-    _leadership(
+    _leadership_exhibit(
         """
         check-quorum-off (B): An isolated leader keeps leading after it has been replaced
 
@@ -430,32 +432,32 @@ _LEADERSHIP = (
         Fix: With CheckQuorum, the isolated leader steps down in time
         """,
         flag="check_quorum=False",
-        broken=Raft(3, **_WATCHED),
-        repaired=Raft(3, **_WATCHED, check_quorum=True),
+        broken=Raft(3, **_QUORUM_TIMEOUT_OPTIONS),
+        repaired=Raft(3, **_QUORUM_TIMEOUT_OPTIONS, check_quorum=True),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
+        faults=_NODE_1_ISOLATED,
         length=19,
     ),
 )
 
 # --- elections that never succeed -----------------------------------------------------------------
 
-_ALL_AT_ONCE: dict[str, Any] = {"election_timeout_ms": 40, "heartbeat_interval_ms": 20}
-_BEHIND_IN_TERM: dict[str, Any] = {
+_EQUAL_TIMEOUTS: dict[str, Any] = {"election_timeout_ms": 40, "heartbeat_interval_ms": 20}
+_NODE_BEHIND_IN_TERM: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
     "logs": [[1, 1, 1], [1, 1], [1]],
     "terms": [3, 3, 1],
 }
-_CRASH = Budget(crashes=1, restarts=0)
-_AHEAD_OF_LONGER: dict[str, Any] = {
+_ONE_CRASH = Budget(crashes=1, restarts=0)
+_SHORT_LOG_IS_NEWEST: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
     "logs": [[1] * 5, [1] * 4, [2, 2, 2]],
     "terms": [2, 2, 2],
     "allow_impossible": True,
 }
-_SOON_REPLACED: dict[str, Any] = {
+_LEADER_SOON_REPLACED: dict[str, Any] = {
     **COARSE,
     "pre_vote": True,
     "check_quorum": True,
@@ -463,9 +465,11 @@ _SOON_REPLACED: dict[str, Any] = {
     "logs": [[1, 1, 1], [1, 1], [1]],
 }
 
-_leaderless = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME)
-_LEADERLESS = (
-    _leaderless(
+_leaderless_exhibit = functools.partial(
+    exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME
+)
+_LEADERLESS_EXHIBITS = (
+    _leaderless_exhibit(
         """
         prevote-ignores-lower-term (B): Nodes in different terms ignore each other's PreVotes
         forever
@@ -482,11 +486,11 @@ _LEADERLESS = (
 
         Fix: The node that is behind learns the newer term
         """,
-        repaired=Raft(3, **_BEHIND_IN_TERM),
-        faults=_CRASH,
+        repaired=Raft(3, **_NODE_BEHIND_IN_TERM),
+        faults=_ONE_CRASH,
         length=(7, 9),
     ),
-    _leaderless(
+    _leaderless_exhibit(
         """
         longer-and-later-log-check (B): Two nodes each reject the other's log, so neither is elected
 
@@ -503,11 +507,11 @@ _LEADERLESS = (
 
         Fix: The log with the higher last term wins, even if it is shorter
         """,
-        repaired=Raft(3, **_AHEAD_OF_LONGER),
-        faults=_CRASH,
+        repaired=Raft(3, **_SHORT_LOG_IS_NEWEST),
+        faults=_ONE_CRASH,
         length=(7, 10),
     ),
-    _leaderless(
+    _leaderless_exhibit(
         """
         precandidate-keeps-leader (B): Nodes refuse each other's PreVotes for a leader that is gone
 
@@ -522,12 +526,12 @@ _LEADERLESS = (
 
         Fix: A node forgets the old leader when it times out
         """,
-        repaired=Raft(3, **_SOON_REPLACED),
+        repaired=Raft(3, **_LEADER_SOON_REPLACED),
         breaks=a_node_is_candidate,
         initial_leader=1,
         length=(9, 19),
     ),
-    _leaderless(
+    _leaderless_exhibit(
         """
         fixed-timeout (A): With equal timeouts, every election ends in a split vote
 
@@ -544,31 +548,31 @@ _LEADERLESS = (
         Fix: Priorities let one node run before the others
         """,
         flag="election_timeout_ms",
-        broken=Raft(3, **_ALL_AT_ONCE),
-        repaired=Raft(3, **_ALL_AT_ONCE, priorities=[3, 2, 1]),
+        broken=Raft(3, **_EQUAL_TIMEOUTS),
+        repaired=Raft(3, **_EQUAL_TIMEOUTS, priorities=[3, 2, 1]),
         length=(26, 19),
     ),
 )
 
 # --- reads ----------------------------------------------------------------------------------------
 
-_LEASED: dict[str, Any] = {**COARSE, "reads": "lease"}
+_LEASE_READS: dict[str, Any] = {**COARSE, "reads": "lease"}
 #: Raft options for a check with drifting clocks, in which time advances in ticks of 20 ms. The
 #: leader's clock runs at 0.8 times real speed, so its heartbeat interval of 16 ms is exactly one
 #: tick. A follower's clock runs at 1.2 times real speed, so its timeout of 48 ms is two ticks.
-_ON_CLOCKS: dict[str, Any] = {
+_LEASE_READS_ON_CLOCKS: dict[str, Any] = {
     "election_timeout_ms": 48,
     "heartbeat_interval_ms": 16,
     "reads": "lease",
     "witnesses": [3],
 }
-_READ = command(1, "Read")
+_READ_COMMAND = command(1, "Read")
 
-_read = functools.partial(
+_read_exhibit = functools.partial(
     exhibit, breaks=replaced_leaders_answer_no_read, between=True, initial_leader=1
 )
-_READS = (
-    _read(
+_READ_EXHIBITS = (
+    _read_exhibit(
         """
         unchecked-reads (B): A replaced leader answers a read with stale data
 
@@ -584,11 +588,11 @@ _READS = (
         flag="unchecked",
         broken=Raft(3, reads="unchecked"),
         repaired=Raft(3, reads="confirmed"),
-        commands=(_READ,),
+        commands=(_READ_COMMAND,),
         bounds=Bounds(epoch=2, copies=1, depth=6),
         length=4,
     ),
-    _read(
+    _read_exhibit(
         """
         transfer-keeps-lease (B): A leader keeps using its lease after handing over
 
@@ -603,14 +607,14 @@ _READS = (
 
         Fix: The leader gives up its lease when it starts the transfer
         """,
-        repaired=Raft(3, **_LEASED),
-        commands=(_READ, command(1, "TransferLeadership", to=2)),
+        repaired=Raft(3, **_LEASE_READS),
+        commands=(_READ_COMMAND, command(1, "TransferLeadership", to=2)),
         faults=Budget(partitions=1, partition_family=[[{1}, {2}]]),
         timing=IN_TIME,
         bounds=Bounds(epoch=2, depth=17),
         length=17,
     ),
-    _read(
+    _read_exhibit(
         """
         lease-clock-drift (B): A leader with a slow clock answers a read after its lease has ended
 
@@ -628,13 +632,15 @@ _READS = (
         Fix: The leader shortens its lease to allow for clock drift
         """,
         flag="clock_drift_bound_ppm=0",
-        broken=Raft(3, **_ON_CLOCKS),
-        repaired=Raft(3, **_ON_CLOCKS, clock_drift_bound_ppm=200_000),
-        commands=(_READ,),
+        broken=Raft(3, **_LEASE_READS_ON_CLOCKS),
+        repaired=Raft(3, **_LEASE_READS_ON_CLOCKS, clock_drift_bound_ppm=200_000),
+        commands=(_READ_COMMAND,),
         timing=Timing(tick_ms=20, one_way_delay_ms=(0, 20), rates={1: 0.8, 2: 1.2, 3: 1.2}),
         bounds=Bounds(epoch=2, depth=12),
         length=12,
     ),
 )
 
-EXHIBITS: tuple[Exhibit, ...] = _VOTES + _LEADERSHIP + _LEADERLESS + _READS
+EXHIBITS: tuple[Exhibit, ...] = (
+    _VOTE_EXHIBITS + _LEADERSHIP_EXHIBITS + _LEADERLESS_EXHIBITS + _READ_EXHIBITS
+)

@@ -13,7 +13,7 @@ from electionlab.museum.raft import COARSE, IN_TIME, node_1_leads
 from electionlab.protocols.catalog import RaftLog
 
 
-def _cut(*sides: set[int], **faults: Any) -> Budget:
+def _partition_budget(*sides: set[int], **faults: Any) -> Budget:
     """Returns a fault budget in which the given sides are partitioned for the whole run.
 
     A node that is on neither side can reach both.
@@ -21,7 +21,7 @@ def _cut(*sides: set[int], **faults: Any) -> Budget:
     return Budget(partition_family=[list(sides)], cut_from_start=True, heals=False, **faults)
 
 
-def _elections(count: int) -> Bounds:
+def _election_bounds(count: int) -> Bounds:
     return Bounds(elections=count, copies=1)
 
 
@@ -31,28 +31,28 @@ def reads_see_entry_1(state: CheckedState) -> bool:
     return all(node["log"][0]["applied"] for node in readers)
 
 
-_WRITE = command(1, "Propose", value=7)
-_SHRINK = (command(1, "RemoveMember", member=3), command(1, "RemoveMember", member=2))
+_WRITE_COMMAND = command(1, "Propose", value=7)
+_SHRINK_COMMANDS = (command(1, "RemoveMember", member=3), command(1, "RemoveMember", member=2))
 #: The terms of the entries in three nodes' logs. Node 3's second entry is left over from a deposed
 #: leader.
-_DIVERGED = [[1, 2], [1, 2], [1, 1]]
-_NOT_TOLD: dict[str, Any] = {**COARSE, "mutations": {"removed_member_not_told"}}
+_DIVERGED_LOGS = [[1, 2], [1, 2], [1, 1]]
+_REMOVED_MEMBER_NOT_TOLD: dict[str, Any] = {**COARSE, "mutations": {"removed_member_not_told"}}
 
-_untimed = functools.partial(
+_untimed_exhibit = functools.partial(
     exhibit,
     repaired=RaftLog(3),
     breaks="leader_completeness",
     initial_leader=1,
-    bounds=_elections(1),
+    bounds=_election_bounds(1),
     drop_stale=True,
     reduce=True,
 )
-_timed = functools.partial(
+_timed_exhibit = functools.partial(
     exhibit, breaks=node_1_leads, initial_leader=1, timing=IN_TIME, bounds=Bounds(epoch=2)
 )
 
-_REPLICATION = (
-    _untimed(
+_REPLICATION_EXHIBITS = (
+    _untimed_exhibit(
         """
         figure-8 (log): An entry is stored on a majority, but the next leader does not have it
 
@@ -71,10 +71,10 @@ _REPLICATION = (
         repaired=RaftLog(
             5, logs=[[1, 2], [1, 2], [1], [1], [1, 3]], max_entries=1, witnesses=[2, 3, 4]
         ),
-        faults=_cut({1, 2}, {4, 5}),
+        faults=_partition_budget({1, 2}, {4, 5}),
         length=11,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         commit-old-terms (log): A leader commits an old term's entry by counting, and it is replaced
 
@@ -95,12 +95,12 @@ _REPLICATION = (
         repaired=RaftLog(3, max_entries=1, witnesses=[2]),
         hidden=RaftLog(3, witnesses=[2], mutations={"commit_old_terms"}),
         breaks="state_machine_safety",
-        commands=(_WRITE,),
-        faults=_cut({1}, {3}),
-        bounds=_elections(3),
+        commands=(_WRITE_COMMAND,),
+        faults=_partition_budget({1}, {3}),
+        bounds=_election_bounds(3),
         length=22,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         commit-beyond-new-entries (log): A follower applies a stale entry that was never committed
 
@@ -114,12 +114,12 @@ _REPLICATION = (
 
         Fix: A follower commits no further than the last entry in the message
         """,
-        repaired=RaftLog(3, logs=_DIVERGED, max_entries=1),
+        repaired=RaftLog(3, logs=_DIVERGED_LOGS, max_entries=1),
         breaks="state_machine_safety",
-        bounds=_elections(0),
+        bounds=_election_bounds(0),
         length=5,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         truncate-on-stale-append (log): A late heartbeat erases an entry that was acknowledged
 
@@ -132,10 +132,10 @@ _REPLICATION = (
 
         Fix: A follower discards entries only if they conflict with the leader's
         """,
-        commands=(_WRITE,),
+        commands=(_WRITE_COMMAND,),
         length=8,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         match-from-log-length (log): A leader commits an entry that no follower has received
 
@@ -148,10 +148,10 @@ _REPLICATION = (
 
         Fix: A reply acknowledges only the entries that its request covered
         """,
-        commands=(_WRITE,),
+        commands=(_WRITE_COMMAND,),
         length=7,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         entries-not-persisted (log): A follower acknowledges an entry and loses it in a crash
 
@@ -165,11 +165,11 @@ _REPLICATION = (
 
         Fix: A follower writes entries to disk before it acknowledges them
         """,
-        commands=(_WRITE,),
-        faults=_cut({1}, {3}, reboots=1),
+        commands=(_WRITE_COMMAND,),
+        faults=_partition_budget({1}, {3}, reboots=1),
         length=7,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         lost-disk-votes (log): A node loses its disk and helps to elect a leader with a stale log
 
@@ -183,11 +183,11 @@ _REPLICATION = (
 
         Fix: A node that has lost its disk stays silent, and a new member must replace it
         """,
-        commands=(_WRITE,),
-        faults=_cut({1}, {3}, crashes=1, lost_disks=1),
+        commands=(_WRITE_COMMAND,),
+        faults=_partition_budget({1}, {3}, crashes=1, lost_disks=1),
         length=8,
     ),
-    _timed(
+    _timed_exhibit(
         """
         read-before-noop (log): A new leader answers a read before it knows what is committed
 
@@ -208,8 +208,8 @@ _REPLICATION = (
     ),
 )
 
-_MEMBERSHIP = (
-    _untimed(
+_MEMBERSHIP_EXHIBITS = (
+    _untimed_exhibit(
         """
         change-before-noop (membership): Two leaders each remove one member, and a commit is lost
 
@@ -226,11 +226,11 @@ _MEMBERSHIP = (
         """,
         repaired=RaftLog(4, witnesses=[3, 4]),
         commands=(command(1, "RemoveMember", member=2), command(2, "RemoveMember", member=1)),
-        faults=_cut({1}, {2, 3}),
-        bounds=_elections(2),
+        faults=_partition_budget({1}, {2, 3}),
+        bounds=_election_bounds(2),
         length=14,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         overlapping-changes (membership): A leader removes both followers without asking either
 
@@ -244,10 +244,10 @@ _MEMBERSHIP = (
 
         Fix: A leader refuses a change until the previous one is committed
         """,
-        commands=_SHRINK,
+        commands=_SHRINK_COMMANDS,
         length=6,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         no-joint-consensus (membership): Three voters become five at once, and two majorities form
 
@@ -262,10 +262,10 @@ _MEMBERSHIP = (
         """,
         repaired=RaftLog(5, non_voters=[4, 5]),
         commands=(command(1, "ChangeVoters", voters=[1, 2, 3, 4, 5]),),
-        faults=_cut({1, 4, 5}, {2, 3}),
+        faults=_partition_budget({1, 4, 5}, {2, 3}),
         length=8,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         configuration-on-apply (membership): Two removed members elect a leader of their own
 
@@ -281,11 +281,11 @@ _MEMBERSHIP = (
         Fix: A node uses the latest configuration in its log, whether or not it is committed
         """,
         repaired=RaftLog(3, witnesses=[3]),
-        commands=(*_SHRINK, _WRITE),
-        faults=_cut({1}, {3}, reboots=1),
+        commands=(*_SHRINK_COMMANDS, _WRITE_COMMAND),
+        faults=_partition_budget({1}, {3}, reboots=1),
         length=12,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         learner-counted (membership): A leader and a learner commit an entry without a majority
 
@@ -300,11 +300,11 @@ _MEMBERSHIP = (
         Fix: Only voters count towards a majority
         """,
         repaired=RaftLog(4, non_voters=[4]),
-        commands=(_WRITE,),
-        faults=_cut({1, 4}, {2, 3}),
+        commands=(_WRITE_COMMAND,),
+        faults=_partition_budget({1, 4}, {2, 3}),
         length=6,
     ),
-    _timed(
+    _timed_exhibit(
         """
         no-catch-up (membership): A cluster loses its quorum while it grows from one member to three
 
@@ -320,10 +320,10 @@ _MEMBERSHIP = (
         """,
         repaired=RaftLog(3, **COARSE, voters=[1], check_quorum=True),
         commands=(command(1, "AddVoter", member=2), command(1, "AddVoter", member=3)),
-        faults=_cut({1}, {2, 3}),
+        faults=_partition_budget({1}, {2, 3}),
         length=14,
     ),
-    _timed(
+    _timed_exhibit(
         """
         removed-member-disrupts (membership): A removed member times out and unseats the leader
 
@@ -341,13 +341,13 @@ _MEMBERSHIP = (
         the member can be reached.
         """,
         flag="leader_stickiness=False",
-        broken=RaftLog(3, **_NOT_TOLD),
-        repaired=RaftLog(3, **_NOT_TOLD, leader_stickiness=True),
+        broken=RaftLog(3, **_REMOVED_MEMBER_NOT_TOLD),
+        repaired=RaftLog(3, **_REMOVED_MEMBER_NOT_TOLD, leader_stickiness=True),
         hidden=RaftLog(3, **COARSE),
         commands=(command(1, "RemoveMember", member=3),),
         length=14,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         snapshot-forgets-members (membership): A snapshot forgets two voters, and the cluster splits
 
@@ -363,11 +363,11 @@ _MEMBERSHIP = (
         Fix: A snapshot includes the last configuration that it covers
         """,
         repaired=RaftLog(3, non_voters=[2, 3], snapshot_threshold=3),
-        commands=(command(1, "ChangeVoters", voters=[1, 2, 3]), _WRITE),
-        faults=_cut({1}, {3}),
+        commands=(command(1, "ChangeVoters", voters=[1, 2, 3]), _WRITE_COMMAND),
+        faults=_partition_budget({1}, {3}),
         length=10,
     ),
-    _untimed(
+    _untimed_exhibit(
         """
         install-ignores-members (membership): A node installs a snapshot but keeps its old members
 
@@ -388,4 +388,4 @@ _MEMBERSHIP = (
     ),
 )
 
-EXHIBITS: tuple[Exhibit, ...] = _REPLICATION + _MEMBERSHIP
+EXHIBITS: tuple[Exhibit, ...] = _REPLICATION_EXHIBITS + _MEMBERSHIP_EXHIBITS

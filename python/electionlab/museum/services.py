@@ -21,17 +21,17 @@ from electionlab.protocols.catalog import (
 
 #: ZooKeeper session settings for the model checks below. The session timeout is long enough for a
 #: message delay of 100 ms, so a session expires only if a fault occurs.
-_SESSIONS: dict[str, Any] = {
+_SESSION_OPTIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,
     "connect_timeout_ms": (300, 300),
 }
-_IN_TIME = Timing(tick_ms=100, one_way_delay_ms=100)
+_PUNCTUAL_TIMING = Timing(tick_ms=100, one_way_delay_ms=100)
 _ONE_PAUSE = Budget(pauses=1)
 #: A fault budget that allows one partition, which cuts node 1 off from node 2 and from the service
 #: (node 3). The partition may heal or may last forever.
-_CUT_OFF = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
-_IN_SECONDS = Timing(tick_ms=250, one_way_delay_ms=250, until_ms=8000)
+_NODE_1_ISOLATED = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
+_TIMING_IN_SECONDS = Timing(tick_ms=250, one_way_delay_ms=250, until_ms=8000)
 
 # --- properties to check --------------------------------------------------------------------------
 
@@ -93,7 +93,9 @@ def who_finds_an_ensemble_joins_it(state: CheckedState) -> bool:
 
 
 def _recipe(nodes: int, *mutations: str, **options: Any) -> Protocol:
-    return ZkRecipe(nodes, poll_interval_ms=0, mutations=set(mutations), **_SESSIONS, **options)
+    return ZkRecipe(
+        nodes, poll_interval_ms=0, mutations=set(mutations), **_SESSION_OPTIONS, **options
+    )
 
 
 def _with_one_job(protocol: Protocol, fencing: str) -> Protocol:
@@ -167,7 +169,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         repaired=_with_one_job(_recipe(2), "token"),
         breaks=accepted_tokens_never_fall,
         faults=_ONE_PAUSE,
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         initial_leader=1,
         length=44,
     ),
@@ -192,7 +194,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         repaired=_recipe(2),
         breaks="one_leader_at_a_time",
         faults=Budget(reboots=1),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         initial_leader=1,
         length=47,
     ),
@@ -238,11 +240,11 @@ EXHIBITS: tuple[Exhibit, ...] = (
         Fix: A write with an old controller epoch is refused
         """,
         flag="fencing='none'",
-        broken=_with_one_job(ZkLock(2, **_SESSIONS), "none"),
-        repaired=_with_one_job(ZkLock(2, **_SESSIONS), "token"),
+        broken=_with_one_job(ZkLock(2, **_SESSION_OPTIONS), "none"),
+        repaired=_with_one_job(ZkLock(2, **_SESSION_OPTIONS), "token"),
         breaks=accepted_tokens_never_fall,
         faults=_ONE_PAUSE,
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         initial_leader=1,
         length=53,
     ),
@@ -264,7 +266,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         repaired=_recipe(1),
         breaks="one_znode_per_session",
         faults=Budget(losses=1),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         initial_leader=1,
         length=22,
     ),
@@ -287,7 +289,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         repaired=_recipe(1),
         breaks="one_znode_per_session",
         faults=Budget(losses=1),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         length=30,
     ),
     exhibit(
@@ -310,7 +312,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         repaired=_recipe(3),
         breaks=one_is_woken,
         commands=(command(1, "Resign"),),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         length=31,
         hidden=_recipe(2, watch="leader"),
     ),
@@ -331,7 +333,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         breaks=somebody_leads,
         eventually=True,
         commands=(command(1, "Resign"),),
-        timing=_IN_TIME,
+        timing=_PUNCTUAL_TIMING,
         length=(46, 10),
     ),
     exhibit(
@@ -399,8 +401,8 @@ EXHIBITS: tuple[Exhibit, ...] = (
         """,
         repaired=_electors(),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
-        timing=_IN_SECONDS,
+        faults=_NODE_1_ISOLATED,
+        timing=_TIMING_IN_SECONDS,
         initial_leader=1,
         length=40,
     ),
@@ -423,8 +425,8 @@ EXHIBITS: tuple[Exhibit, ...] = (
         broken=_electors("retry_longer_than_ttl", renew_deadline_ms=4000),
         repaired=_electors(),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
-        timing=_IN_SECONDS,
+        faults=_NODE_1_ISOLATED,
+        timing=_TIMING_IN_SECONDS,
         initial_leader=1,
         length=39,
     ),
@@ -468,7 +470,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         broken=_lease(drift_bound_ppm=0),
         repaired=_lease(drift_bound_ppm=200_000),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
+        faults=_NODE_1_ISOLATED,
         timing=Timing(tick_ms=10, one_way_delay_ms=10, rates={1: 0.8, 3: 1.2}),
         initial_leader=1,
         length=27,
@@ -490,7 +492,7 @@ EXHIBITS: tuple[Exhibit, ...] = (
         broken=_lease(drift_bound_ppm=0, count_from="receiving"),
         repaired=_lease(drift_bound_ppm=0),
         breaks="one_leader_at_a_time",
-        faults=_CUT_OFF,
+        faults=_NODE_1_ISOLATED,
         timing=Timing(tick_ms=10, one_way_delay_ms=10),
         initial_leader=1,
         length=37,

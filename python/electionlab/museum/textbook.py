@@ -134,7 +134,7 @@ With a leader exactly one node does the work.
 """
 
 
-def _mistake(text: str) -> Mistake:
+def _parse_mistake(text: str) -> Mistake:
     claim, right, source = re.split(" => | -- ", " ".join(text.split()))
     source, _, shown = source.removesuffix("]").partition(" [")
     places = shown.split(", ") if shown else []
@@ -144,6 +144,8 @@ def _mistake(text: str) -> Mistake:
 
 
 #: The mistakes by number, grouped by algorithm.
-TEXTBOOK: dict[int, Mistake] = dict(enumerate(map(_mistake, _MISTAKES.strip().split("\n\n")), 1))
+TEXTBOOK: dict[int, Mistake] = dict(
+    enumerate(map(_parse_mistake, _MISTAKES.strip().split("\n\n")), 1)
+)
 
 __all__ = ["TEXTBOOK", "Mistake"]

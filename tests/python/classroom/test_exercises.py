@@ -24,7 +24,7 @@ NAMES = [name for lesson in exercises.lessons() for name in exercises.of_lesson(
 @pytest.fixture(autouse=True)
 def no_tries_before(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(exercises, "_tries", {})
-    monkeypatch.setattr(exercises, "_shown", [])
+    monkeypatch.setattr(exercises, "_last_shown_run", [])
 
 
 def documented_verdicts(name: str) -> list[str]:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-_WIDTH = 100
+_LINE_WIDTH = 100
 T = TypeVar("T")
 
 
@@ -89,9 +89,9 @@ class CaseResult:
     def __str__(self) -> str:
         wide = max(len(name) for name in self.facts)
         lines = [f"{self.case.title} (seed {self.seed}, rates over {self.runs} runs)", ""]
-        lines += [*_filled(self.case.question), "", *_filled(self.case.story), ""]
+        lines += [*_wrap_lines(self.case.question), "", *_wrap_lines(self.case.story), ""]
         lines += [f"  {name:<{wide}}  {shown(value)}" for name, value in self.facts.items()]
-        return "\n".join([*lines, "", *_filled(f"Source: {self.case.source}")])
+        return "\n".join([*lines, "", *_wrap_lines(f"Source: {self.case.source}")])
 
 
 @explained
@@ -181,8 +181,8 @@ def shown(value: Fact) -> str:
     return f"{value:,.3f}".rstrip("0").rstrip(".") if isinstance(value, float) else f"{value}"
 
 
-def _filled(text: str) -> list[str]:
-    return textwrap.wrap(text, _WIDTH)
+def _wrap_lines(text: str) -> list[str]:
+    return textwrap.wrap(text, _LINE_WIDTH)
 
 
 # --- helpers for the cases ------------------------------------------------------------------------

@@ -21,10 +21,10 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network, Resource
 from electionlab.protocols.catalog import make_protocol
 
-_BOTH = {"pre_vote": True, "check_quorum": True}
+_PRE_VOTE_AND_CHECK_QUORUM = {"pre_vote": True, "check_quorum": True}
 
 
-def _raft(
+def _raft_cluster(
     seed: int, nodes: int, options: Mapping[str, Any], *, leader: int, record: bool = True
 ) -> Cluster:
     cluster = Cluster(
@@ -37,7 +37,7 @@ def _raft(
 # --- split brain ----------------------------------------------------------------------------------
 
 
-def _split(
+def _run_partition(
     name: str, seed: int, minority: Sequence[int], *, record: bool = True, **options: Any
 ) -> Cluster:
     """Starts five nodes with node 5 as leader, and cuts ``minority`` off for about a second."""
@@ -54,7 +54,7 @@ def _minority_elected(cluster: Cluster) -> bool:
     return any(cluster.node(n).role == "leader" for n in side)
 
 
-_SPLITS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
+_PARTITION_SETUPS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
     "bully": ("bully", (1, 2), {}),
     "ring": ("ring", (1, 2), {}),
     "raft": ("raft", (1, 2), {}),
@@ -81,12 +81,12 @@ _SPLITS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
 def _play_split_brain(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters: dict[str, Cluster] = {}
-    for label, (name, minority, options) in _SPLITS.items():
-        clusters[label] = _split(name, seed, minority, **options)
+    for label, (name, minority, options) in _PARTITION_SETUPS.items():
+        clusters[label] = _run_partition(name, seed, minority, **options)
         found = measure(
             seed,
             runs,
-            _split,
+            _run_partition,
             lambda c: {"elected": _minority_elected(c), "two_ms": c.metrics["split_brain_ms"]},
             name=name,
             minority=minority,
@@ -116,8 +116,8 @@ def _play_split_brain(seed: int, runs: int) -> Findings:
 # --- Raft under partial connectivity --------------------------------------------------------------
 
 
-def _rejoining(seed: int, options: Mapping[str, Any], *, record: bool = True) -> Cluster:
-    cluster = _raft(seed, 5, options, leader=1, record=record)
+def _run_rejoining_node(seed: int, options: Mapping[str, Any], *, record: bool = True) -> Cluster:
+    cluster = _raft_cluster(seed, 5, options, leader=1, record=record)
     cluster.partition([5], [1, 2, 3, 4])
     cluster.run(until=2_010.0)
     cluster.heal()
@@ -141,14 +141,14 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters: dict[str, Cluster] = {}
     for label, options in (("plain", {}), ("pre_vote", {"pre_vote": True})):
-        cluster = clusters[label] = _rejoining(seed, options)
+        cluster = clusters[label] = _run_rejoining_node(seed, options)
         facts[f"{label}_highest_term"] = max(node.epoch for node in cluster.nodes.values())
         facts[f"{label}_leader_changes"] = cluster.metrics["leader_changes"]
         facts[f"{label}_no_leader_ms"] = cluster.metrics["no_leader_ms"]
         facts[f"{label}_runs_with_the_leader_unseated"] = count(
             seed,
             runs,
-            _rejoining,
+            _run_rejoining_node,
             lambda c: c.metrics["leaderships"] > 1,
             options=options,
             record=False,
@@ -166,7 +166,7 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
 _RUN_MS = 10_000.0
 
 
-def _partially_connected(
+def _run_partial_network(
     seed: int,
     cuts: Sequence[tuple[Sequence[int], Sequence[int]]],
     options: Mapping[str, Any],
@@ -176,7 +176,7 @@ def _partially_connected(
     down: int | None = None,
 ) -> Cluster:
     """Runs a Raft cluster for ten seconds with the given links cut."""
-    cluster = _raft(seed, nodes, options, leader=leader)
+    cluster = _raft_cluster(seed, nodes, options, leader=leader)
     if down is not None:
         cluster.crash(down)
     for one, other in cuts:
@@ -190,7 +190,7 @@ def _partially_connected(
 _MAX_RUNS = 10
 
 
-def _partial(
+def _measure_partial_network(
     seed: int,
     runs: int,
     variants: Mapping[str, Mapping[str, Any]],
@@ -210,12 +210,12 @@ def _partial(
         found = measure(
             seed,
             runs,
-            _partially_connected,
+            _run_partial_network,
             lambda c: {"led": c.metrics["leaderships"], "share": c.trace.acknowledged_share()},
             options=options,
             **how,
         )
-        cluster = clusters[label] = _partially_connected(seed, options=options, **how)
+        cluster = clusters[label] = _run_partial_network(seed, options=options, **how)
         facts[f"{label}_leaderships"] = cluster.metrics["leaderships"]
         facts[f"{label}_leaderships_median"] = median(found["led"])
         facts[f"{label}_acknowledged_percent"] = round(100 * float(found["share"][0]), 1)
@@ -227,9 +227,11 @@ def _partial(
     return Findings(facts=facts, clusters=clusters, panels=tuple(panels))
 
 
-_VARIANTS: dict[str, dict[str, Any]] = {
-    "plain": {}, "pre_vote": {"pre_vote": True}, "pre_vote_check_quorum": _BOTH,
-}  # fmt: skip
+_RAFT_VARIANTS: dict[str, dict[str, Any]] = {
+    "plain": {},
+    "pre_vote": {"pre_vote": True},
+    "pre_vote_check_quorum": _PRE_VOTE_AND_CHECK_QUORUM,
+}
 
 
 @case("""
@@ -246,10 +248,10 @@ _VARIANTS: dict[str, dict[str, Any]] = {
     Source: Howard and Abraham 2020, after Cloudflare's outage of that year
 """)
 def _play_deadlock(seed: int, runs: int) -> Findings:
-    return _partial(
+    return _measure_partial_network(
         seed,
         runs,
-        _VARIANTS,
+        _RAFT_VARIANTS,
         {
             "pre_vote": "With PreVote alone, node 2 hears the leader and blocks every election",
             "pre_vote_check_quorum": "With CheckQuorum, the leader steps down and is replaced",
@@ -275,10 +277,10 @@ def _play_deadlock(seed: int, runs: int) -> Findings:
     faults
 """)
 def _play_partial(seed: int, runs: int) -> Findings:
-    return _partial(
+    return _measure_partial_network(
         seed,
         runs,
-        _VARIANTS,
+        _RAFT_VARIANTS,
         {
             "plain": "In plain Raft, leaders come and go",
             "pre_vote_check_quorum": "PreVote and CheckQuorum: the leader stays",
@@ -302,10 +304,10 @@ def _play_partial(seed: int, runs: int) -> Findings:
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
 def _play_chained(seed: int, runs: int) -> Findings:
-    return _partial(
+    return _measure_partial_network(
         seed,
         runs,
-        _VARIANTS,
+        _RAFT_VARIANTS,
         {
             "plain": "In the chain 2 - 1 - 3, the two ends unseat each other forever",
             "pre_vote_check_quorum": "With PreVote, node 1 refuses and the leader stays",
@@ -330,10 +332,10 @@ def _play_chained(seed: int, runs: int) -> Findings:
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
 def _play_quorum_loss(seed: int, runs: int) -> Findings:
-    return _partial(
+    return _measure_partial_network(
         seed,
         runs,
-        _VARIANTS,
+        _RAFT_VARIANTS,
         {
             "pre_vote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
             "pre_vote_check_quorum": "With CheckQuorum, node 3 steps down and node 1 takes over",
@@ -357,13 +359,13 @@ def _play_quorum_loss(seed: int, runs: int) -> Findings:
 """)
 def _play_constrained(seed: int, runs: int) -> Findings:
     old_log = {"logs": [[1], [1, 1], [1, 1], [1, 1], [1, 1]]}
-    return _partial(
+    return _measure_partial_network(
         seed,
         runs,
         {
             "old_log": old_log,
-            "old_log_pre_vote_check_quorum": {**old_log, **_BOTH},
-            "equal_logs_pre_vote_check_quorum": _BOTH,
+            "old_log_pre_vote_check_quorum": {**old_log, **_PRE_VOTE_AND_CHECK_QUORUM},
+            "equal_logs_pre_vote_check_quorum": _PRE_VOTE_AND_CHECK_QUORUM,
         },
         {
             "old_log_pre_vote_check_quorum": "Node 1's log is old, so no new leader is elected",
@@ -392,13 +394,19 @@ def _paused_leader(name: str, fencing: str, seed: int, *, record: bool = True) -
     return cluster
 
 
-def _stale(cluster: Cluster) -> int:
+def _count_stale_writes(cluster: Cluster) -> int:
     assert cluster.resource is not None
     return int(cluster.resource["stale"])
 
 
-_PAUSE_SETUPS = (("raft", "none"), ("raft", "token"), ("lease", "none"), ("lease", "token"),
-             ("bully", "token"), ("bully", "takeover"))  # fmt: skip
+_PAUSE_SETUPS = (
+    ("raft", "none"),
+    ("raft", "token"),
+    ("lease", "none"),
+    ("lease", "token"),
+    ("bully", "token"),
+    ("bully", "takeover"),
+)
 
 
 @case("""
@@ -419,15 +427,15 @@ def _play_paused(seed: int, runs: int) -> Findings:
     for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
         # The example run should show a stale write, so the leader must pause in the middle of a
-        # job. `_mid_job` finds a seed for which that happens.
-        clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
+        # job. `_seed_with_pause_mid_job` finds a seed for which that happens.
+        clusters[label] = _paused_leader(name, fencing, _seed_with_pause_mid_job(name, seed))
         facts[f"{label}_example_seed"] = clusters[label].seed
-        facts[f"{label}_stale_writes"] = _stale(clusters[label])
+        facts[f"{label}_stale_writes"] = _count_stale_writes(clusters[label])
         facts[f"{label}_runs_with_a_stale_write"] = count(
             seed,
             runs,
             _paused_leader,
-            lambda c: _stale(c) > 0,
+            lambda c: _count_stale_writes(c) > 0,
             name=name,
             fencing=fencing,
             record=False,
@@ -463,13 +471,13 @@ def _play_paused(seed: int, runs: int) -> Findings:
     )
 
 
-def _mid_job(name: str, seed: int) -> int:
+def _seed_with_pause_mid_job(name: str, seed: int) -> int:
     """Returns a seed for which, without fencing, the leader pauses and then makes a stale write.
 
     The search starts at `seed`, and returns `seed` itself if it finds none.
     """
     for number in range(seed, seed + 40):
-        if _stale(_paused_leader(name, "none", number, record=False)):
+        if _count_stale_writes(_paused_leader(name, "none", number, record=False)):
             return number
     return seed
 
@@ -477,7 +485,7 @@ def _mid_job(name: str, seed: int) -> int:
 # --- clocks ---------------------------------------------------------------------------------------
 
 
-def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
+def _run_drifting_lease(seed: int, believed_ppm: int, ppm: int) -> Cluster:
     """Runs the lease protocol with a slow clock at the lease holder and a fast one at the manager.
 
     The link between the two is cut after 3.5 s. The clocks drift by ``ppm``, and the holder allows
@@ -523,7 +531,7 @@ def _play_drift(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for ppm in (1_000, 10_000, 50_000):
         rho = ppm / 1e6
-        blind, knowing = _drifting(seed, 0, ppm), _drifting(seed, ppm, ppm)
+        blind, knowing = _run_drifting_lease(seed, 0, ppm), _run_drifting_lease(seed, ppm, ppm)
         clusters |= {f"unaware_{ppm}_ppm": blind, f"aware_{ppm}_ppm": knowing}
         facts[f"unaware_{ppm}_ppm_two_holders_ms"] = blind.metrics["split_brain_ms"]
         facts[f"at_most_by_the_formula_{ppm}_ppm_ms"] = round(2 * rho * 1e4 / (1 - rho**2), 3)
@@ -547,7 +555,7 @@ def _play_drift(seed: int, runs: int) -> Findings:
 # --- a herd, a duel, a lost vote ------------------------------------------------------------------
 
 
-def _herd(nodes: int, watch: str, seed: int) -> tuple[Cluster, dict[str, int]]:
+def _run_herd(nodes: int, watch: str, seed: int) -> tuple[Cluster, dict[str, int]]:
     protocol = make_protocol("zk_recipe", nodes, {"watch": watch, "poll_interval_ms": 0.0})
     cluster = Cluster(protocol, seed=seed, initial_leader=1)
     cluster.run(until=100.0)
@@ -576,7 +584,7 @@ def _play_herd(seed: int, runs: int) -> Findings:
     woken: dict[str, dict[str, float]] = {"leader": {}, "predecessor": {}}
     for nodes in (5, 9, 33):
         for watch, series in woken.items():
-            cluster, counts = _herd(nodes, watch, seed)
+            cluster, counts = _run_herd(nodes, watch, seed)
             clusters[f"{watch}_{nodes}_nodes"] = cluster
             series[f"{nodes} nodes"] = counts["woken"]
             facts[f"watch_{watch}_{nodes}_nodes_woken"] = counts["woken"]
@@ -612,7 +620,7 @@ def _play_herd(seed: int, runs: int) -> Findings:
 _DUEL_MS = 5_000.0
 
 
-def _duel(backoff: float | tuple[float, float], seed: int, *, record: bool = True) -> Cluster:
+def _run_duel(backoff: float | tuple[float, float], seed: int, *, record: bool = True) -> Cluster:
     paxos = make_protocol(
         "paxos",
         3,
@@ -641,11 +649,11 @@ def _play_duel(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     times: dict[str, list[float]] = {}
     for label, backoff in (("no_back_off", 0.0), ("random_back_off", (0.0, 50.0))):
-        clusters[label] = _duel(backoff, seed)
+        clusters[label] = _run_duel(backoff, seed)
         firsts = measure(
             seed,
             runs,
-            _duel,
+            _run_duel,
             lambda c: {"ms": c.metrics["first_leader_ms"]},
             backoff=backoff,
             record=False,
@@ -688,17 +696,17 @@ def _voter_restart(lose_disk: bool, seed: int, *, record: bool = True) -> Cluste
     return cluster
 
 
-def _two_in_one_term(cluster: Cluster) -> bool:
+def _two_leaders_in_one_term(cluster: Cluster) -> bool:
     return any("one_leader_per_epoch" in str(broken) for broken in cluster.violations)
 
 
-def _lost_votes(seed: int) -> int:
+def _seed_with_lost_vote(seed: int) -> int:
     """Finds a seed for which a voter's lost disk gives Raft two leaders in one term.
 
     The search starts at `seed`, and returns `seed` itself if it finds none.
     """
     for number in range(seed, seed + 500):
-        if _two_in_one_term(_voter_restart(True, number, record=False)):
+        if _two_leaders_in_one_term(_voter_restart(True, number, record=False)):
             return number
     return seed
 
@@ -717,15 +725,15 @@ def _lost_votes(seed: int) -> int:
 """)
 def _play_lost_vote(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
-    example_seed = _lost_votes(seed)
+    example_seed = _seed_with_lost_vote(seed)
     clusters = {}
     for label, lose_disk in (("disk_kept", False), ("disk_lost", True)):
         clusters[label] = _voter_restart(lose_disk, example_seed)
         facts[f"{label}_two_leaders_of_one_term"] = (
-            "yes" if _two_in_one_term(clusters[label]) else "no"
+            "yes" if _two_leaders_in_one_term(clusters[label]) else "no"
         )
         facts[f"{label}_runs_with_two_leaders_of_one_term"] = count(
-            seed, runs, _voter_restart, _two_in_one_term, lose_disk=lose_disk, record=False
+            seed, runs, _voter_restart, _two_leaders_in_one_term, lose_disk=lose_disk, record=False
         )
     facts["example_seed"] = example_seed
     return findings(

@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from electionlab.classroom.case_studies.case import CaseResult
 
 # The colours are those of Okabe and Ito (2008). The hatches tell the bars apart in greyscale.
-_FILLS = (("#0072B2", ""), ("#E69F00", "///"), ("#009E73", "..."), ("#CC79A7", "xx"))
-_WIDTH_IN, _NARROW_IN, _LEFT_IN = 8.6, 6.4, 1.0
+_BAR_FILLS = (("#0072B2", ""), ("#E69F00", "///"), ("#009E73", "..."), ("#CC79A7", "xx"))
+_WIDTH_IN, _NARROW_WIDTH_IN, _LEFT_MARGIN_IN = 8.6, 6.4, 1.0
 
 
 @sizes.sized
@@ -51,13 +51,14 @@ def plot_panels(
     if len(axes) != len(panels) or not all(isinstance(one, Axes) for one in axes):
         raise ValueError(f"ax={ax!r}: must be {len(panels)} axes, one for each panel, or None")
     for panel, one in zip(panels, axes, strict=True):
-        _draw(result, panel, one)
-        caption = f"seed {result.seed}" + (f", {result.runs} runs" * isinstance(panel, Shares))
+        _draw_panel(result, panel, one)
+        runs = f", {result.runs} runs" if isinstance(panel, Shares) else ""
+        caption = f"seed {result.seed}{runs}"
         style.write_title(one, panel.title, None if isinstance(panel, Timeline) else caption)
     return axes
 
 
-def _draw(result: CaseResult, panel: Panel, ax: Axes) -> None:
+def _draw_panel(result: CaseResult, panel: Panel, ax: Axes) -> None:
     if isinstance(panel, Bars):
         _draw_bars(panel, ax)
     elif isinstance(panel, Holders):
@@ -83,15 +84,15 @@ def _new_axes(result: CaseResult) -> list[Axes]:
     form = sizes.current()
     above, below = 0.62, 1.35 if form.columns else 0.62
     heights = [_height_in(result, panel) * form.height_share for panel in result.panels]
-    widest = _WIDTH_IN if any(isinstance(p, Timeline) for p in result.panels) else _NARROW_IN
-    width = form.width_in or _LEFT_IN + widest + style.LEGEND_WIDTH_IN
-    drawing = width - _LEFT_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
+    widest = _WIDTH_IN if any(isinstance(p, Timeline) for p in result.panels) else _NARROW_WIDTH_IN
+    width = form.width_in or _LEFT_MARGIN_IN + widest + style.LEGEND_WIDTH_IN
+    drawing = width - _LEFT_MARGIN_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
     height = sum(heights) + (above + below) * len(heights)
     figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=TrueTypeFigure)
     axes, top = [], height
     for own in heights:
         bottom = top - above - own
-        box = (_LEFT_IN / width, bottom / height, drawing / width, own / height)
+        box = (_LEFT_MARGIN_IN / width, bottom / height, drawing / width, own / height)
         axes.append(figure.add_axes(box))
         top = bottom - below
     return axes
@@ -147,7 +148,7 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
     thickness = 0.8 / len(panel.values)
     entries: list[lanes.Entry] = []
     for number, (name, series) in enumerate(panel.values.items()):
-        colour, hatch = _FILLS[number % len(_FILLS)]
+        colour, hatch = _BAR_FILLS[number % len(_BAR_FILLS)]
         middle = places + (number - (len(panel.values) - 1) / 2) * thickness
         lengths = [series.get(label, np.nan) for label in labels]
         bars = ax.barh(

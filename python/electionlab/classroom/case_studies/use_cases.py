@@ -27,8 +27,14 @@ _SAFE_RAFT = {"pre_vote": True, "check_quorum": True, "leader_stickiness": True}
 
 # --- a database on shared storage -----------------------------------------------------------------
 
-_FENCINGS = (("raft", "none"), ("raft", "token"), ("bully", "none"), ("bully", "token"),
-             ("bully", "takeover"), ("lease", "none"))  # fmt: skip
+_FENCING_SETUPS = (
+    ("raft", "none"),
+    ("raft", "token"),
+    ("bully", "none"),
+    ("bully", "token"),
+    ("bully", "takeover"),
+    ("lease", "none"),
+)
 
 
 def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
@@ -57,7 +63,7 @@ def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -
     return cluster
 
 
-def _work(cluster: Cluster) -> Mapping[str, Any]:
+def _resource_counts(cluster: Cluster) -> Mapping[str, Any]:
     assert cluster.resource is not None
     return cluster.resource
 
@@ -79,10 +85,10 @@ def _work(cluster: Cluster) -> Mapping[str, Any]:
 def _play_database(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters = {}
-    for name, fencing in _FENCINGS:
+    for name, fencing in _FENCING_SETUPS:
         label = f"{name}_{fencing}"
         clusters[label] = _two_primaries(name, fencing, seed)
-        work = _work(clusters[label])
+        work = _resource_counts(clusters[label])
         facts[f"{label}_two_primaries_ms"] = clusters[label].metrics["split_brain_ms"]
         facts[f"{label}_writes_of_an_old_primary"] = work["stale"]
         facts[f"{label}_writes_overwritten"] = work["repeated"]
@@ -91,7 +97,7 @@ def _play_database(seed: int, runs: int) -> Findings:
             seed,
             runs,
             _two_primaries,
-            lambda c: _work(c)["stale"] > 0,
+            lambda c: _resource_counts(c)["stale"] > 0,
             name=name,
             fencing=fencing,
             record=False,
@@ -125,8 +131,8 @@ def _play_database(seed: int, runs: int) -> Findings:
             quantity="writes overwritten",
             values={
                 "measured": {
-                    f"{n}, {f}": float(_work(clusters[f"{n}_{f}"])["repeated"])
-                    for n, f in _FENCINGS
+                    f"{n}, {f}": float(_resource_counts(clusters[f"{n}_{f}"])["repeated"])
+                    for n, f in _FENCING_SETUPS
                 }
             },
         ),
@@ -136,7 +142,7 @@ def _play_database(seed: int, runs: int) -> Findings:
 # --- a scheduler ----------------------------------------------------------------------------------
 
 
-def _scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
+def _run_scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
     pauses = actions.at_random(
         actions.pause("leader"), every_ms=700.0, repair_after_ms=(300.0, 600.0), until_ms=3_500.0
     )
@@ -171,12 +177,14 @@ def _play_scheduler(seed: int, runs: int) -> Findings:
     for name in ("raft", "lease"):
         for fencing in ("none", "token"):
             label = f"{name}_{fencing}"
-            clusters[label] = _scheduler(name, fencing, seed)
+            clusters[label] = _run_scheduler(name, fencing, seed)
             found = measure(
                 seed,
                 runs,
-                _scheduler,
-                lambda c: {name: _work(c)[name] for name in ("next_job", "repeated", "refused")},
+                _run_scheduler,
+                lambda c: {
+                    name: _resource_counts(c)[name] for name in ("next_job", "repeated", "refused")
+                },
                 name=name,
                 fencing=fencing,
                 record=False,
@@ -235,22 +243,22 @@ class _Brokers:
             # Only a controller can appoint partition leaders. The cluster's leader is the
             # controller.
             if self.cluster.leader is not None:
-                self._control()
+                self._appoint_partition_leaders()
             for partition in self.partitions:
                 partition.produce(self.up, self.lagging)
-            self._note()
+            self._record_leaders()
 
     def crash(self, broker: int) -> None:
         self.cluster.crash(broker)
         self.up.discard(broker)
-        self._note()
+        self._record_leaders()
 
     def restart(self, broker: int) -> None:
         self.cluster.restart(broker)
         self.up.add(broker)
-        self._note()
+        self._record_leaders()
 
-    def _note(self) -> None:
+    def _record_leaders(self) -> None:
         """Records the current controller and the leader of each partition in `held`."""
         now = self.cluster.now
         leaders = {f"partition {n}": p.leader for n, p in enumerate(self.partitions, start=1)}
@@ -262,7 +270,7 @@ class _Brokers:
             if not spans or spans[-1][2] != who:
                 spans.append((now if spans else 0.0, now, who))
 
-    def _control(self) -> None:
+    def _appoint_partition_leaders(self) -> None:
         """Does the Kafka controller's work for every partition.
 
         The controller removes dead and lagging replicas from the in-sync set, and appoints a new
@@ -400,7 +408,7 @@ def _resource_manager(
     return cluster
 
 
-_YARN: dict[str, dict[str, Any]] = {
+_YARN_SETUPS: dict[str, dict[str, Any]] = {
     "lock_only": {"everybody": False, "flavour": "kafka"},
     "breadcrumb": {"everybody": False, "flavour": "yarn"},
     "unreachable_goes_on": {"everybody": True, "flavour": "yarn", "unfenced": "goes_on"},
@@ -425,7 +433,7 @@ _YARN: dict[str, dict[str, Any]] = {
 def _play_yarn(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters = {}
-    for label, how in _YARN.items():
+    for label, how in _YARN_SETUPS.items():
         cluster = clusters[label] = _resource_manager(seed, **how)
         facts[f"{label}_two_active_ms"] = cluster.metrics["split_brain_ms"]
         facts[f"{label}_runs_with_two_active"] = count(
@@ -458,7 +466,7 @@ def _play_yarn(seed: int, runs: int) -> Findings:
 # --- a configuration manager ----------------------------------------------------------------------
 
 
-def _went_back(cluster: Cluster) -> tuple[int, float]:
+def _count_stale_overwrites(cluster: Cluster) -> tuple[int, float]:
     """Counts the writes from an older leader that overwrote a newer leader's write.
 
     Returns the number of such writes, and the total time in ms for which their values were stored.
@@ -521,14 +529,14 @@ def _play_configuration(seed: int, runs: int) -> Findings:
     clusters = {}
     for label, fencing in (("any_write", "none"), ("compare_epoch", "token")):
         clusters[label] = _two_primaries("raft", fencing, seed)
-        times, older_ms = _went_back(clusters[label])
+        times, older_ms = _count_stale_overwrites(clusters[label])
         facts[f"{label}_configuration_went_back_times"] = times
         facts[f"{label}_readers_saw_an_older_leaders_ms"] = round(older_ms, 3)
         facts[f"{label}_runs_that_went_back"] = count(
             seed,
             runs,
             _two_primaries,
-            lambda c: _work(c)["lower_tokens"] > 0,
+            lambda c: _resource_counts(c)["lower_tokens"] > 0,
             name="raft",
             fencing=fencing,
             record=False,
@@ -558,7 +566,7 @@ def _play_configuration(seed: int, runs: int) -> Findings:
 # --- handing over ---------------------------------------------------------------------------------
 
 
-def _handover(to: int | None, seed: int, *, record: bool = True) -> Cluster:
+def _run_handover(to: int | None, seed: int, *, record: bool = True) -> Cluster:
     cluster = Cluster(
         make_protocol("raft", 5, _SAFE_RAFT), seed=seed, initial_leader=1, record=record
     )
@@ -586,9 +594,14 @@ def _play_handover(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters, times = {}, {}
     for label, to in (("crash", None), ("handover", 4)):
-        clusters[label] = _handover(to, seed)
+        clusters[label] = _run_handover(to, seed)
         times[label] = measure(
-            seed, runs, _handover, lambda c: {"ms": c.metrics["no_leader_ms"]}, to=to, record=False
+            seed,
+            runs,
+            _run_handover,
+            lambda c: {"ms": c.metrics["no_leader_ms"]},
+            to=to,
+            record=False,
         )["ms"].tolist()
         facts[f"{label}_no_leader_median_ms"] = median(times[label])
         facts[f"{label}_no_leader_longest_ms"] = max(times[label])
@@ -622,7 +635,7 @@ def _play_handover(seed: int, runs: int) -> Findings:
 _NODES = _GROUPS = 5
 
 
-def _raft_for(leader: int) -> Protocol:
+def _raft_preferring(leader: int) -> Protocol:
     """Returns a Raft protocol in which node ``leader`` has the highest election priority.
 
     The priorities fall from there, in the cyclic order of the node numbers.
@@ -631,18 +644,22 @@ def _raft_for(leader: int) -> Protocol:
     return make_protocol("raft", _NODES, {"priorities": priorities})
 
 
-def _group(leader: int, groups: int, seed: int) -> Cluster:
+def _run_raft_group(leader: int, groups: int, seed: int) -> Cluster:
     """Simulates one Raft group for two seconds, under its share of the total write load.
 
     The load is split equally among ``groups`` groups.
     """
     resource = Resource(work_ms=5.0, work_interval_ms=25.0 * groups - 5.0)
-    cluster = Cluster(_raft_for(leader), seed=seed, initial_leader=leader, resource=resource)
+    cluster = Cluster(_raft_preferring(leader), seed=seed, initial_leader=leader, resource=resource)
     cluster.run(until=2_000.0)
     return cluster
 
 
-_PLACES = {"one_group": [1], "all_on_one": [1] * _GROUPS, "spread": list(range(1, _GROUPS + 1))}
+_LEADER_PLACEMENTS = {
+    "one_group": [1],
+    "all_on_one": [1] * _GROUPS,
+    "spread": list(range(1, _GROUPS + 1)),
+}
 
 
 @case("""
@@ -662,15 +679,17 @@ def _play_bottleneck(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters: dict[str, Cluster] = {}
     shares: dict[str, dict[str, float]] = {}
-    for label, leaders in _PLACES.items():
-        groups = [_group(leader, len(leaders), seed + g) for g, leader in enumerate(leaders)]
+    for label, leaders in _LEADER_PLACEMENTS.items():
+        groups = [
+            _run_raft_group(leader, len(leaders), seed + g) for g, leader in enumerate(leaders)
+        ]
         load = dict.fromkeys(range(1, _NODES + 1), 0)
         for group in groups:
             for entry in group.metrics["messages"]["by_node"][:_NODES]:
                 load[entry["node"]] += entry["sent"] + entry["delivered"]
         total = sum(load.values())
         shares[label] = {f"node {n}": round(100 * own / total, 3) for n, own in load.items()}
-        facts[f"{label}_jobs_done"] = sum(_work(g)["next_job"] - 1 for g in groups)
+        facts[f"{label}_jobs_done"] = sum(_resource_counts(g)["next_job"] - 1 for g in groups)
         facts[f"{label}_messages_at_members"] = total
         facts[f"{label}_busiest_node_percent"] = max(shares[label].values())
         for group in groups:

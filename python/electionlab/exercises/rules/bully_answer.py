@@ -17,7 +17,7 @@ from electionlab.exercises import Judgement, forms, right, wrong
 from electionlab.exercises.rules import mistake_in, no_mistake, once_per_input, worst_run
 from electionlab.model.user_protocol import Message, NodeContext, UserProtocol
 
-_CRASHED, _HIGHEST = 4, 3
+_CRASHED_NODE, _WINNER = 4, 3
 _DELAY_MS, _ANSWER_TIMEOUT_MS = (10, 20), 50
 
 
@@ -31,7 +31,7 @@ class Node:
 
     def send_ok(self, receiver: int) -> None:
         """Sends OK to another node."""
-        if forms.node(_CRASHED)(receiver) == self.number:
+        if forms.node(_CRASHED_NODE)(receiver) == self.number:
             raise ValueError("a node cannot send OK to itself")
         self._calls.append(("send_ok", int(receiver)))
 
@@ -59,7 +59,7 @@ class YourBully(UserProtocol):
             "Ok": ("OK", "yes"),
             "Coordinator": ("COORDINATOR", "lead"),
         }
-        super().__init__(_CRASHED)
+        super().__init__(_CRASHED_NODE)
 
         def decide(number: int, electing: bool, sender: int) -> list[tuple[str, int]]:
             node = Node(number, electing)
@@ -70,18 +70,18 @@ class YourBully(UserProtocol):
 
     def memory(self, node: int) -> dict[str, Any]:
         """Returns the state of a node that still follows the crashed leader."""
-        return {"leader": _CRASHED, "electing": False, "mistake": ""}
+        return {"leader": _CRASHED_NODE, "electing": False, "mistake": ""}
 
     def view(self, ctx: NodeContext) -> tuple[str, int | None, int]:
         """Returns the role and the leader."""
-        if ctx.memory["electing"] or ctx.node == _CRASHED:
+        if ctx.memory["electing"] or ctx.node == _CRASHED_NODE:
             return "candidate" if ctx.memory["electing"] else "follower", None, 0
         leader = ctx.memory["leader"]
         return "leader" if leader == ctx.node else "follower", leader, 0
 
     def on_command(self, ctx: NodeContext, command: Message) -> None:
         """Notices the crash. This is a command, because a node may also never notice."""
-        if ctx.memory["leader"] == _CRASHED and not ctx.memory["electing"]:
+        if ctx.memory["leader"] == _CRASHED_NODE and not ctx.memory["electing"]:
             ctx.note("notices the crash")
             _start_election(ctx)
 
@@ -92,7 +92,7 @@ class YourBully(UserProtocol):
 
     def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
         """Handles ELECTION with the student's function, and the other messages as Bully does."""
-        if ctx.node == _CRASHED:
+        if ctx.node == _CRASHED_NODE:
             return
         if message.kind == "Election":
             self._on_election(ctx, sender)
@@ -127,7 +127,7 @@ class YourBully(UserProtocol):
 def _start_election(ctx: NodeContext) -> None:
     ctx.note("starts an election")
     ctx.memory["electing"] = True
-    for higher in range(ctx.node + 1, _CRASHED + 1):
+    for higher in range(ctx.node + 1, _CRASHED_NODE + 1):
         ctx.send(higher, "Election")
     ctx.set_timer("answer", _ANSWER_TIMEOUT_MS)
 
@@ -144,15 +144,18 @@ def _one_leader(state: CheckedState) -> bool:
     return len(state.leaders) < 2
 
 
-def _ends_well(state: CheckedState) -> bool:
+def _election_ends_well(state: CheckedState) -> bool:
     """Whether the election is still going on, has not begun, or has ended with the right leader."""
     if state.messages or any(node["timers"] for node in state.nodes):
         return True
-    return {node["leader"] for node in state.nodes[:_HIGHEST]} in ({_CRASHED}, {_HIGHEST})
+    return {node["leader"] for node in state.nodes[:_WINNER]} in (
+        {_CRASHED_NODE},
+        {_WINNER},
+    )
 
 
 def _only_the_highest_leads(state: CheckedState) -> bool:
-    return set(state.leaders) <= {_HIGHEST}
+    return set(state.leaders) <= {_WINNER}
 
 
 def judge(handler: Callable[[Node, int], Any]) -> Judgement:
@@ -160,28 +163,28 @@ def judge(handler: Callable[[Node, int], Any]) -> Judgement:
     protocol = YourBully(handler)
     run, states = worst_run(
         protocol,
-        harm={"one_leader": _one_leader, "ends_well": _ends_well},
+        harm={"one_leader": _one_leader, "ends_well": _election_ends_well},
         rules={"one_election": no_mistake, "highest": _only_the_highest_leads},
         timing=Timing(tick_ms=10, one_way_delay_ms=_DELAY_MS),
-        commands=[actions.command(node, "Notice") for node in range(1, _CRASHED)],
+        commands=[actions.command(node, "Notice") for node in range(1, _CRASHED_NODE)],
         bounds=Bounds(),
     )
     if run is None:
         return right(
-            f"the checker tried every order of events after the crash of node {_CRASHED} of "
-            f"{_CRASHED}, with delays of {_DELAY_MS[0]} or {_DELAY_MS[1]} ms and any nodes "
-            f"noticing at any time ({states:,} states). Only node {_HIGHEST} ever led, and every "
-            "election ended with all nodes following it."
+            f"the checker tried every order of events after the crash of node {_CRASHED_NODE} of "
+            f"{_CRASHED_NODE}, with delays of {_DELAY_MS[0]} or {_DELAY_MS[1]} ms and any nodes "
+            f"noticing at any time ({states:,} states). Only node {_WINNER} ever led, "
+            "and every election ended with all nodes following it."
         )
     last = run.states[-1]
     why = {
         "one_leader": f"nodes {' and '.join(map(str, last.leaders))} both lead",
-        "ends_well": f"nothing more happens, and node {_HIGHEST} is the highest live node but "
-        + ("is not followed by all" if _HIGHEST in last.leaders else "does not lead"),
-        "highest": f"a lower node becomes the leader, although node {_HIGHEST} is alive",
+        "ends_well": f"nothing more happens, and node {_WINNER} is the highest live node but "
+        + ("is not followed by all" if _WINNER in last.leaders else "does not lead"),
+        "highest": f"a lower node becomes the leader, although node {_WINNER} is alive",
         "one_election": mistake_in(last),
     }[run.name]
     # The checker cannot begin with a crashed node, so the node was only silent. Show it as crashed.
-    steps = [step for step in run.steps if step.get("message", {}).get("to") != _CRASHED]
-    shown = run._like(protocol, [{"step": "crash", "node": _CRASHED}, *steps])
+    steps = [step for step in run.steps if step.get("message", {}).get("to") != _CRASHED_NODE]
+    shown = run._like(protocol, [{"step": "crash", "node": _CRASHED_NODE}, *steps])
     return wrong(f"{why}. This is the shortest such run.", shown)

@@ -67,7 +67,7 @@ class YourResource(UserProtocol):
     def on_timer(self, ctx: NodeContext, timer: str) -> None:
         """Passes the expired lease on to the next node, or lets node 1 write for the first time."""
         if timer == "job":
-            _write(ctx)
+            _send_write(ctx)
             return
         token = ctx.memory["token"] = ctx.memory["token"] + 1
         ctx.note(f"lets the lease expire and gives it to node {token}")
@@ -81,7 +81,7 @@ class YourResource(UserProtocol):
             self._on_write(ctx, sender, message.token)
         elif ctx.memory["writes"] < _WRITES:
             ctx.note("gets the lease" if message.kind == "Lease" else "gets the reply")
-            _write(ctx)
+            _send_write(ctx)
 
     def _on_write(self, ctx: NodeContext, sender: int, token: int) -> None:
         tokens = ctx.memory["tokens"]
@@ -98,7 +98,7 @@ class YourResource(UserProtocol):
         ctx.send(sender, "WriteReply", accepted=accepted, answer="ok" if accepted else "refused")
 
 
-def _write(ctx: NodeContext) -> None:
+def _send_write(ctx: NodeContext) -> None:
     ctx.note(f"sends a write with token {ctx.node}")
     ctx.memory.update(token=ctx.node, writes=ctx.memory["writes"] + 1)
     ctx.send(_RESOURCE, "Write", token=ctx.node)

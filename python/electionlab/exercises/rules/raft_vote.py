@@ -92,7 +92,7 @@ class YourRaft(UserProtocol):
             self._on_request(ctx, sender, message.term)
         elif message.term > state["term"]:
             state.update(role="follower", term=message.term, voted_for=None, votes=0)
-            _sees(state, message.term)
+            _adopt_newer_term(state, message.term)
             ctx.note(f"learns of term {message.term} from the reply of node {sender}")
         elif message.granted and (state["role"], state["term"]) == ("candidate", message.term):
             state["votes"] += 1
@@ -109,8 +109,8 @@ class YourRaft(UserProtocol):
             f"{'grants' if granted else 'refuses'} node {candidate} its vote for term {term}. "
             f"Your function leaves term={own_term} and voted_for={vote}"
         )
-        _sees(state, term)
-        mistake = _mistake(state, candidate, term, granted, own_term)
+        _adopt_newer_term(state, term)
+        mistake = _describe_mistake(state, candidate, term, granted, own_term)
         if granted and term == state["newest"]:
             state["gave"] = candidate
         if not mistake and vote != state["gave"]:
@@ -125,12 +125,14 @@ class YourRaft(UserProtocol):
         ctx.send(candidate, "VoteReply", granted=granted, **reply)
 
 
-def _sees(state: dict[str, Any], term: int) -> None:
+def _adopt_newer_term(state: dict[str, Any], term: int) -> None:
     if term > state["newest"]:
         state.update(newest=term, gave=None)
 
 
-def _mistake(state: dict[str, Any], candidate: int, term: int, granted: bool, own_term: int) -> str:
+def _describe_mistake(
+    state: dict[str, Any], candidate: int, term: int, granted: bool, own_term: int
+) -> str:
     """Says how a decision departs from Raft's rules, or returns ""."""
     newest, is_free = state["newest"], state["gave"] in (None, candidate)
     if granted and term < newest:
