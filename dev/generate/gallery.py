@@ -45,11 +45,8 @@ def make(text: str, folder: Path) -> None:
         target = folder / match["image"]
         target.parent.mkdir(parents=True, exist_ok=True)
         picture = space.pop("picture")
-        if isinstance(picture, str):
-            target.write_text(picture, encoding="utf-8")
-        else:
-            axes = picture[0] if isinstance(picture, (list, tuple)) else picture
-            save(axes, target, dpi=110)
+        axes = picture[0] if isinstance(picture, (list, tuple)) else picture
+        save(axes, target, dpi=110)
         print(target.name, target.stat().st_size // 1000, "kB")
 
 

@@ -42,7 +42,7 @@ _SYNONYMS = {
     "to_json to_jsonl dump export": "save",
     "save": "to_parquet",
     "load": "read_parquet",
-    "to_gif to_svg gif": "animate",
+    "to_gif gif": "animate",
     "plot_timeline timeline": "plot_roles plot",
     "show draw visualize visualise": "plot",
     "plot show draw hist plot_cdf": "plot_ecdf plot_survival plot_lines plot_heatmap",

@@ -1,4 +1,4 @@
-"""Places the nodes of a topology in the plane, for the plots, the animations and the debugger."""
+"""Places the nodes of a topology in the plane, for the plots, the GIF and the debugger."""
 
 from __future__ import annotations
 

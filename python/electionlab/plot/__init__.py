@@ -10,7 +10,6 @@ from electionlab._util.optional import require
 
 require("matplotlib")
 
-from electionlab.plot.animation import animation_svg
 from electionlab.plot.cluster import plot_cluster
 from electionlab.plot.distributions import plot_ecdf
 from electionlab.plot.gif import save_gif
@@ -21,7 +20,6 @@ from electionlab.plot.space_time import plot_space_time
 from electionlab.plot.svg_export import svg
 
 __all__ = [
-    "animation_svg",
     "cluster_html",
     "plot_cluster",
     "plot_ecdf",

@@ -15,15 +15,16 @@ from matplotlib.figure import Figure
 
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import path_of
-from electionlab.plot import style
-from electionlab.plot.animation import animated_part
+from electionlab.plot import lanes, style
 from electionlab.plot.cluster import draw_scene, drawing_inches
 from electionlab.plot.scene import scenes_of
+from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
 _FRAMES_PER_SECOND = 10
 # Matplotlib's writer keeps every frame in memory, and each one takes about 2 MB.
 _MAX_SECONDS = 60
+_MAX_NODES = 64
 _DPI = 100
 # The margins around the axes, in inches. The title is above them and the legend at their right.
 _LEFT_IN, _RIGHT_IN, _TOP_IN, _BOTTOM_IN = 0.5, 2.1, 0.75, 0.2
@@ -60,16 +61,34 @@ def save_gif(
     """
     target = path_of("path", path)
     if target.suffix.lower() != ".gif":
-        raise ValueError(f"path={str(target)!r}: must end in .gif")
-    shown, flights, note = animated_part(
-        trace, seconds, _MAX_SECONDS, start_ms, end_ms, kinds, max_messages
-    )
+        raise ValueError(
+            f"path={str(target)!r}: must end in .gif; for a web page, use trace.to_html(path)"
+        )
+    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
+        raise ValueError(f"seconds={seconds!r}: must be a number above 0")
+    if not 0 < seconds <= _MAX_SECONDS:
+        raise ValueError(f"seconds={seconds!r}: must be above 0, and at most {_MAX_SECONDS}")
+    if max_messages < 0:
+        raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
+    if trace.actors > _MAX_NODES:
+        raise ValueError(
+            f"trace: has {trace.actors} members and services; must be at most {_MAX_NODES}"
+        )
+    shown = lanes.make_lanes(trace, start_ms, end_ms, None)
+    chosen_kinds = timeline.chosen_kinds(trace, kinds)
+    flights = [
+        f
+        for f in timeline.flights(trace)
+        if f.kind in chosen_kinds and f.end_ms > shown.start_ms and f.sent_ms < shown.end_ms
+    ]
     times = np.linspace(shown.start_ms, shown.end_ms, max(round(seconds * _FRAMES_PER_SECOND), 2))
-    scenes = list(scenes_of(trace, times.tolist(), flights))
+    scenes = list(scenes_of(trace, times.tolist(), flights[:max_messages]))
     ax = _new_axes(*drawing_inches(scenes[0].node_map))
     figure = ax.get_figure(root=True)
     assert figure is not None
-    figure.text(0.01, 0.01, note, fontsize=style.FONT_SIZE, color=style.VERMILLION)
+    if len(flights) > max_messages:
+        note = f"only the first {max_messages:,} of {len(flights):,} messages are shown"
+        figure.text(0.01, 0.01, note, fontsize=style.FONT_SIZE, color=style.VERMILLION)
     # The legend only grows, so that its entries keep their places from frame to frame.
     legend: dict[str, Artist] = {}
     writer = PillowWriter(fps=_FRAMES_PER_SECOND)

@@ -1,6 +1,6 @@
 """Where a picture of a cluster puts the nodes, their links and their texts.
 
-The cluster plot and both animations share this geometry. Nodes are the engine's ids here, as in
+The cluster plot and the GIF share this geometry. Nodes are the engine's ids here, as in
 `electionlab.traces.timeline`, and only the texts show their labels.
 """
 

@@ -57,8 +57,7 @@ ROW_TYPES: dict[str, tuple[type, ...]] = {
 _OTHER_FORMATS = {
     ".html .htm": "trace.to_html(path)",
     ".gif": "trace.animate(path)",
-    ".svg": "trace.animate(path) or trace.plot().figure.savefig(path)",
-    ".png .pdf .jpg .jpeg": "trace.plot().figure.savefig(path)",
+    ".svg .png .pdf .jpg .jpeg": "trace.plot().figure.savefig(path)",
     ".mmd .md": "trace.to_mermaid(path)",
     ".csv .tsv .parquet .xlsx": "the table from trace.to_frame()",
     ".pkl .pickle": "the module pickle",
@@ -793,47 +792,43 @@ class Trace:
 
     def animate(
         self,
-        path: str | os.PathLike[str] | None = None,
+        path: str | os.PathLike[str],
         *,
-        seconds: float | None = None,
+        seconds: float = 10.0,
         start_ms: float | None = None,
         end_ms: float | None = None,
         kinds: Iterable[str] | None = None,
         max_messages: int = 1000,
     ) -> str:
-        """Renders the run as an animated SVG or GIF.
-
-        See `electionlab.plot.animation_svg` and `electionlab.plot.save_gif` for what they show.
+        """Saves the run as a GIF; see `electionlab.plot.save_gif`.
 
         Args:
-            path: The file to write, ending in .svg or .gif. By default no file is written.
-            seconds: The length of the animation. By default 20 for an SVG and 10 for a GIF.
+            path: The file to write, ending in .gif. For a web page, use `to_html`.
+            seconds: The length of the animation. Must be above 0, and at most 60.
             start_ms: The first time to show. By default, the start of the run.
             end_ms: The last time to show. By default, the end of the run.
             kinds: The kinds of messages to show. By default, all of them.
             max_messages: The maximum number of messages to draw. A note says if there are more.
 
         Returns:
-            The source of the SVG, or the path of the GIF.
+            The path of the GIF.
 
         Raises:
-            ValueError: An option is out of range, or the path does not end in .svg or .gif.
+            ValueError: An option is out of range, or the path does not end in .gif.
             OSError: The file cannot be written.
         """
-        target = None if path is None else path_of("path", path)
-        if target is not None and target.suffix.lower() not in (".svg", ".gif"):
-            raise ValueError(f"path={str(target)!r}: must end in .svg or .gif")
         from electionlab import plot
 
-        options: dict[str, Any] = {} if seconds is None else {"seconds": seconds}
-        options.update(start_ms=start_ms, end_ms=end_ms, kinds=kinds, max_messages=max_messages)
-        if target is not None and target.suffix.lower() == ".gif":
-            plot.save_gif(self, target, **options)
-            return str(target)
-        text = plot.animation_svg(self, **options)
-        if target is not None:
-            target.write_text(text, encoding="utf-8", newline="\n")
-        return text
+        plot.save_gif(
+            self,
+            path,
+            seconds=seconds,
+            start_ms=start_ms,
+            end_ms=end_ms,
+            kinds=kinds,
+            max_messages=max_messages,
+        )
+        return os.fspath(path)
 
     def plot_roles(
         self,

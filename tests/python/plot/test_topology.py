@@ -8,13 +8,13 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
 import matplotlib.pyplot as plt
 import networkx as nx
 import numpy as np
 import pytest
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.text import Text
 from PIL import Image
 
@@ -28,7 +28,6 @@ from electionlab.traces import timeline
 RING = [3, 7, 0, 12, 5]
 ONE_WAY = [el.Ring, el.LeLann, el.ChangRoberts, el.Peterson, el.ItaiRodeh]
 TWO_WAY = [el.Franklin, el.HirschbergSinclair]
-SVG = "{http://www.w3.org/2000/svg}"
 
 
 @pytest.fixture(autouse=True)
@@ -183,22 +182,12 @@ def test_no_node_of_a_graph_lies_on_another_node_or_link(graph: Any) -> None:
     ],
     ids=["ring", "line", "petersen", "complete"],
 )
-def test_the_plot_and_the_animation_draw_exactly_the_links(protocol: Any, graph: Any) -> None:
+def test_the_plot_draws_exactly_the_links(protocol: Any, graph: Any) -> None:
     cluster = ran(protocol)
     places, links = drawn(cluster.plot(ax=new_axes()))
     assert places == {str(node): place for node, place in positions(protocol.topology).items()}
     assert pairs(links) == pairs(graph.edges)
     assert len(links) == len(graph.edges)
-
-    root = ElementTree.fromstring(cluster.trace.animate())
-    labels = [g.find(f"{SVG}text") for g in root.iter(f"{SVG}g") if g.get("class") == "a"]
-    at = {
-        t.text: complex(float(t.attrib["x"]), float(t.attrib["y"])) for t in labels if t is not None
-    }
-    (path,) = (e.attrib["d"] for e in root if e.get("class") == "links")
-    spots = [complex(float(x), float(y)) for x, y in re.findall(r"([\d.]+) ([\d.]+)", path)]
-    ends = [min(at, key=lambda label: abs(at[label] - spot)) for spot in spots]
-    assert pairs(zip(ends[::2], ends[1::2], strict=True)) == pairs(graph.edges)
 
 
 def test_a_partition_of_a_ring_cuts_only_its_links() -> None:
@@ -253,8 +242,7 @@ def test_every_picture_names_the_nodes_by_their_labels(protocol: Any, labels: li
     trace = cluster.trace
     plots = [cluster.plot(), trace.plot(), trace.plot_roles()]
     plots += [cluster.plot_logs()] if cluster.logs else []
-    animation = " ".join(ElementTree.fromstring(trace.animate()).itertext())
-    for text in (*map(words, plots), style.escaped(animation.replace("\n", " "))):
+    for text in map(words, plots):
         assert all(style.escaped(str(label)) in text for label in labels)
         assert not re.search(r"(?i)(node|follows|↔|\{) ?[1-4]\b", text)
     assert style.escaped(f"Node {cluster.leader} leads") in words(plots[0])
@@ -298,5 +286,37 @@ def test_a_run_is_saved_as_a_gif_that_loops(tmp_path: Path) -> None:
     with Image.open(tmp_path / "run.gif") as gif:
         assert (gif.format, gif.info["loop"], gif.info["duration"]) == ("GIF", 0, 100)
         assert getattr(gif, "n_frames", 1) == 5
-    with pytest.raises(ValueError, match="seconds=61: must be above 0, and at most 60"):
-        trace.animate(tmp_path / "long.gif", seconds=61)
+
+
+@pytest.mark.slow
+def test_a_gif_says_when_it_leaves_out_messages(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    trace = ran(el.ChangRoberts(RING), 100).trace
+    notes: list[str] = []
+    monkeypatch.setattr(Figure, "text", lambda _, x, y, text, **look: notes.append(text))
+    trace.animate(tmp_path / "run.gif", seconds=0.2, max_messages=3)
+    assert notes == [f"only the first 3 of {len(timeline.flights(trace))} messages are shown"]
+
+
+def test_bad_arguments_of_a_gif_are_refused(tmp_path: Path) -> None:
+    trace, path = ran(el.ChangRoberts(RING), 100).trace, tmp_path / "run.gif"
+    refusals: list[tuple[dict[str, Any], str]] = [
+        ({"seconds": 0}, "seconds=0"),
+        ({"seconds": 61}, "seconds=61: must be above 0, and at most 60"),
+        ({"seconds": float("nan")}, "seconds=nan"),
+        ({"seconds": "9"}, "seconds='9'"),
+        ({"max_messages": -1}, "max_messages=-1"),
+        ({"kinds": ["Nothing"]}, "'Nothing': must be one of"),
+        ({"start_ms": 60, "end_ms": 5}, "end_ms=5"),
+    ]
+    for options, said in refusals:
+        with pytest.raises(ValueError, match=said):
+            trace.animate(path, **options)
+    with pytest.raises(ValueError, match=r"run\.svg.*\.gif.*to_html"):
+        trace.animate(tmp_path / "run.svg")
+    with pytest.raises(ValueError, match=r"path.*\.gif.*to_html"):
+        trace.animate()  # type: ignore[call-arg]
+    with pytest.raises(ValueError, match="65 members and services; must be at most 64"):
+        el.Cluster(el.Ring(65), seed=1).trace.animate(path)
+    assert not list(tmp_path.iterdir())

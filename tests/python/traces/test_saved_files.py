@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.cli import app
 from electionlab.cluster import replay
-from electionlab.plot import saving
+from electionlab.plot import lanes, saving, values
 from electionlab.traces import trace as trace_module
 from tests.python.traces.test_trace import busy_cluster, put, with_checksum
 from tests.support import ENGINE, ROOT
@@ -133,16 +133,13 @@ def test_a_read_only_trace_has_the_same_rows_as_the_run(protocol: Any, tmp_path:
 
 
 @pytest.mark.slow
-def test_a_read_only_trace_is_plotted_and_has_a_page(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_read_only_trace_is_plotted_and_has_a_page(tmp_path: Path) -> None:
     live = split(["carol", "alice", "bob"]).trace
     trace = read_only(saved(live, tmp_path / "run.jsonl", RENAMED_OPTION))
-    animation = trace.animate()
-    # A file has no states, so only the values below the nodes are missing.
-    assert "voted for" in live.animate()
-    monkeypatch.setattr("electionlab.plot.values.samples_of", lambda _: {})
-    assert animation == live.animate()
+    # A file has no states, so only the values of the nodes are missing.
+    assert values.samples_of(lanes.make_lanes(live, None, None, None))
+    assert not values.samples_of(lanes.make_lanes(trace, None, None, None))
+    assert trace.plot_roles().get_title("left") == live.plot_roles().get_title("left") != ""
     saving.save(trace.plot(), tmp_path / "run.png")
     trace.to_html(tmp_path / "run.html")
     assert 'id="engine"' not in (tmp_path / "run.html").read_text(encoding="utf-8")
