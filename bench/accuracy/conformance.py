@@ -1,13 +1,10 @@
 """Compares `electionlab conform` with the truth; docs/reference/conform.md has the results.
 
 python bench/accuracy/conformance.py lab 440    # our own Raft under random faults
-python bench/accuracy/conformance.py text 20    # such runs as text logs
 python bench/accuracy/conformance.py etcd 200   # runs of etcd's library; needs Go
 python bench/accuracy/conformance.py bugs 50    # the same, with bugs planted in a copy of it
 python bench/accuracy/conformance.py cuts 7     # recorded runs without each 7 lines in turn
-python bench/accuracy/conformance.py museum 10  # the exhibits, with lines left out
 python bench/accuracy/conformance.py lies 200   # recorded runs with one falsified field
-python bench/accuracy/conformance.py tiny 300   # random text logs, also judged by brute force
 """
 
 from __future__ import annotations
@@ -26,8 +23,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import brute_force
-
 import electionlab as el
 from electionlab.real.harness import golang
 from electionlab.studies.soak_testing.nemesis import KINDS, fault_schedule
@@ -35,8 +30,6 @@ from electionlab.studies.soak_testing.nemesis import KINDS, fault_schedule
 DRIVER = Path(__file__).with_name("etcd_raft_driver")
 #: Recorded with the driver. A trace with a bug ends at the event that shows the bug.
 TRACES = Path(__file__).parents[2] / "tests/data/conformance"
-#: The shares of lines that are left out of runs with mistakes.
-SHARES = (0.02, 0.1, 0.3)
 VARIANTS: list[dict[str, Any]] = [
     {},
     {"pre_vote": True, "check_quorum": True},
@@ -138,44 +131,6 @@ def run_with_faults(seed: int, ms: float = 3000, same_members: bool = False) -> 
     return cluster.trace
 
 
-def as_text(trace: el.Trace, folder: Path) -> list[str]:
-    """Repeats a run of `RaftLog`, and prints the nodes' true states as a student would."""
-    trace.save(folder / "run.jsonl")
-    cluster = el.Cluster.load(folder / "run.jsonl")
-    lines: list[str] = []
-    before: dict[int, list[str]] = {}
-    for step in range(1, int(trace.columns["step"][-1]) + 1):
-        cluster.seek(step)
-        for name, node in cluster.nodes.items():
-            log, now = node.log or (), ["start"]
-            if node.role in ("follower", "candidate", "leader"):
-                state = (
-                    f"term={node['current_term']} vote={node['voted_for'] or -1} "
-                    f"last_index={len(log)} last_term={log[-1].term if log else 0}"
-                )
-                now = [f"{node.role} {state}", f"commit index={node['commit_index']} {state}"]
-            if now != before.get(name):
-                lines += [f"{step} INFO S{name} {event}" for event in now]
-            before[name] = now
-    return lines
-
-
-def styles(lines: list[str]) -> Iterator[list[str]]:
-    """Yields the lines of `as_text`, then without repeated commits, then with indexes from 0."""
-    yield lines
-    changes, commits = [], {}
-    for line in lines:
-        _, _, server, word, *fields = line.split()
-        if word == "start":
-            commits.pop(server, None)
-        if word != "commit" or commits.get(server, "index=0") != fields[0]:
-            changes.append(line)
-        if word == "commit":
-            commits[server] = fields[0]
-    yield changes
-    yield [re.sub(r"(?<=index=)\d+", lambda n: str(int(n[0]) - 1), line) for line in changes]
-
-
 def lines_of(path: Path) -> list[str]:
     return gzip.decompress(path.read_bytes()).decode().splitlines()
 
@@ -214,20 +169,17 @@ def damaged(lines: list[str], seed: int) -> Iterator[tuple[str, list[str]]]:
 
 
 def _accepts(records: Iterator[list[str]], folder: Path) -> bool:
-    verdicts: collections.Counter[tuple[str, str, str]] = collections.Counter()
+    verdicts: collections.Counter[tuple[str, str]] = collections.Counter()
     events = 0
     for seed, lines in enumerate(records):
         for how, kept in damaged(lines, seed):
             result = judged(kept, folder)
-            verdicts[how, result.missing, result.verdict] += 1
+            verdicts[how, result.verdict] += 1
             events += result.events * (how == "complete")
             if result.verdict == "invalid":
                 print(f"seed {seed}, {how}: {result}")
     print(f"{events:,} events", *sorted(verdicts.items()), sep="\n")
-    return all(
-        verdict == "valid" and (how != "complete" or missing == "nothing")
-        for how, missing, verdict in verdicts
-    )
+    return ("complete", "unknown") not in verdicts and all(v != "invalid" for _, v in verdicts)
 
 
 def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
@@ -258,53 +210,15 @@ def with_bugs(program: Path, folder: Path, *tags: str) -> Path:
     return golang.build(source, tags)
 
 
-def _text(runs: int, folder: Path) -> bool:
-    verdicts: collections.Counter[str] = collections.Counter()
-    for seed in range(runs):
-        trace = run_with_faults(2 * len(VARIANTS) * seed + 1, same_members=True)
-        for lines in styles(as_text(trace, folder)):
-            verdicts[judged(lines, folder, servers=trace.nodes).verdict] += 1
-            for share in SHARES:
-                kept = sampled(lines, share, seed)
-                verdicts[judged(kept, folder, servers=trace.nodes, missing="restarts").verdict] += 1
-                drawn = set(kept)
-                kept = [line for line in lines if line in drawn or line.endswith(" start")]
-                verdicts[judged(kept, folder, servers=trace.nodes).verdict] += 1
-    print(verdicts)
-    return set(verdicts) == {"valid"}
-
-
-def _refused_with_gaps(records: list[list[str]], folder: Path) -> str:
-    counts = (
-        sum(bool(judged(sampled(lines, share, n), folder).rule) for n, lines in enumerate(records))
-        for share in SHARES
-    )
-    return " | ".join(map(str, counts))
-
-
 def _bugs(runs: int, folder: Path) -> bool:
     program, caught = with_bugs(DRIVER, folder, "with_tla"), True
     for bug, (rule, *_) in BUGS.items():
-        results = {path: el.conform(path) for path in _drive(program, folder, runs, bug)}
-        named = collections.Counter(result.rule or result.verdict for result in results.values())
+        results = [el.conform(path) for path in _drive(program, folder, runs, bug)]
+        named = collections.Counter(result.rule or result.verdict for result in results)
         others = {name: count for name, count in named.items() if name not in (rule, "valid")}
-        refused = [path.read_text().splitlines() for path, r in results.items() if r.rule == rule]
-        gaps = _refused_with_gaps(refused, folder)
-        print(f"| {bug} | `{rule}` | {named[rule]} | {gaps} |", others or "", flush=True)
+        print(f"| {bug} | `{rule}` | {named[rule]} |", others or "", flush=True)
         caught &= named[rule] > 0
     return caught
-
-
-def _museum(samples: int, folder: Path) -> bool:
-    records = []
-    for exhibit in el.museum.EXHIBITS.values():
-        if "raft" in exhibit.broken.name:
-            found = exhibit.check(exhibit.broken)
-            trace = el.museum.Shown(exhibit, found, found).run.cluster().trace
-            if el.conform(trace).rule:  # the simulator's own verdicts must not help
-                records += [[x for x in trace.file_lines() if '"violation"' not in x]] * samples
-    print(f"of {len(records)}:", _refused_with_gaps(records, folder))
-    return True
 
 
 def _cuts(length: int, folder: Path) -> bool:
@@ -337,20 +251,10 @@ def _lies(count: int, folder: Path) -> bool:
         else:
             owner[name] = not owner[name] if name == "reject" else owner[name] + 3
         records.append([*lines[:place], json.dumps(row), *lines[place + 1 :]])
-    for missing in (None, "nothing"):
-        print(f"{missing=}:", sum(bool(judged(x, folder, missing=missing).rule) for x in records))
-    print("with gaps:", _refused_with_gaps(records, folder))
+    for complete in (False, True):
+        refused = sum(bool(judged(x, folder, complete=complete).rule) for x in records)
+        print(f"{complete=}: {refused}")
     return True
-
-
-def _tiny(count: int, folder: Path) -> bool:
-    verdicts: collections.Counter[tuple[bool, str]] = collections.Counter()
-    for seed in range(count):
-        log = brute_force.random_log(seed, 2 if seed % 20 else 3)
-        result = judged(list(map(str, log)), folder, servers=3, missing="events")
-        verdicts[brute_force.allowed(log), result.verdict] += 1
-    print("(allowed, verdict):", verdicts)
-    return (True, "invalid") not in verdicts
 
 
 def main(what: str, runs: int, folder: Path) -> bool:
@@ -360,14 +264,7 @@ def main(what: str, runs: int, folder: Path) -> bool:
     if what == "etcd":
         paths = _drive(golang.build(DRIVER, tags=["with_tla"]), folder, runs)
         return _accepts((path.read_text().splitlines() for path in paths), folder)
-    others = {
-        "bugs": _bugs,
-        "museum": _museum,
-        "cuts": _cuts,
-        "lies": _lies,
-        "tiny": _tiny,
-        "text": _text,
-    }
+    others = {"bugs": _bugs, "cuts": _cuts, "lies": _lies}
     return others[what](runs, folder)
 
 

@@ -373,18 +373,10 @@ def _metrics() -> list[bytes]:
 
 # --- records of other Rafts -----------------------------------------------------------------------
 
-_VOTES = b"""1 VOTE S1 candidate term=1 last_index=0 last_term=0
-2 VOTE S2 Granting Vote to S1 at T1
-3 VOTE S1 granted term=1 from=2
-4 LEAD S1 leader term=1
-5 LOG1 S2 accept term=1 from=1 leader_term=1
-6 CMIT S2 apply index=1 value=x
-"""
 
-
-def _conform(path: Path, **options: Any) -> None:
-    for missing in (None, "nothing"):
-        result = el.conform(path, missing=missing, **options)
+def _conform(path: Path) -> None:
+    for complete in (False, True):
+        result = el.conform(path, complete=complete)
         assert f"{result}{result.trace}".replace("\n", "").isprintable()
 
 
@@ -397,7 +389,6 @@ def _records() -> list[bytes]:
     return [
         untrusted.read_bytes(conformance.EXAMPLE, untrusted.MAX_TEXT),
         _body(cluster.trace),
-        _VOTES,
     ]
 
 
@@ -412,10 +403,6 @@ READERS: dict[str, Reader] = {
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
     "record": Reader(_try("record", _conform), _records),
-    "pattern": Reader(
-        _try("pattern", lambda path: _conform(_file("votes", _VOTES), pattern=path)),
-        lambda: [(conformance.EXAMPLE.parent / "readers/mit.pattern").read_bytes()],
-    ),
     "logs": Reader(_read_logs, _logs),
     "audit": Reader(_try("audit.log", _audit), _incidents),
     "bundle": Reader(_try("bundle", _audit), _bundles),

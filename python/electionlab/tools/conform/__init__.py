@@ -1,9 +1,8 @@
-"""Checks whether a recorded run obeys Raft's rules; see docs/guides/judging_a_record.md.
+"""Checks whether a complete trace obeys Raft's rules; see docs/guides/judging_a_record.md.
 
-The readers `etcd`, `native` and `text` turn a file into a `Record`, which is a list of events. If
-the record is complete, the module `replay` reconstructs every server's state. If events are
-missing, the module `search` looks for a valid Raft run that fits the recorded events. Both modules
-use `spec`, which says what a server may do.
+The readers `etcd` and `native` turn a file into a `Record`, which is a list of events, and notice
+its gaps. The module `replay` reconstructs every server's state, and asks `spec` what a server may
+do in that state.
 """
 
 from pathlib import Path

@@ -118,23 +118,10 @@ def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _Vi
     """Returns the events worth showing, each with its server's state after the event.
 
     The state is the role, the term and the leader.
-
-    A file may hold the runs of several clusters, one after another. Only the run that contains the
-    line numbers in ``marked`` is used.
     """
-    events: list[RaftEvent] = []
-    for e in record.events:
-        if e.kind != "reset":
-            events.append(e)
-        elif marked and e.line > marked[-1]:
-            break
-        else:
-            events = []
-    if record.missing != "nothing" and all(e.time is not None for e in events):
-        events.sort(key=lambda e: e.time or 0)
     views: dict[str, _View] = {}
     found = []
-    for e in events:
+    for e in record.events:
         role, term, leader = before = views.get(e.server, ("follower", 0, NOBODY))
         if e.kind == "restart" or e.term not in (None, term):
             role, leader = "follower", NOBODY
@@ -147,7 +134,7 @@ def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _Vi
         view = views[e.server] = role, term, leader
         travels = e.message is not None and e.message.sender != e.message.receiver
         restarts = e.kind == "restart" and e.term is not None and term > 0
-        if travels or restarts or view != before or e.line in marked or record.format == "text":
+        if travels or restarts or view != before or e.line in marked:
             found.append((e, view))
     return found
 

@@ -1,7 +1,7 @@
 """Points out elections that never end or never stop.
 
 Raft's rules allow both, and a broken network causes both. So they are warnings and change no
-verdict. Times are only compared with each other, because a text log does not give their unit.
+verdict. Times are only compared with each other, because an etcd trace does not give their unit.
 """
 
 from __future__ import annotations
@@ -24,30 +24,13 @@ _HASTY = 3
 
 
 def warnings(record: Record) -> tuple[str, ...]:
-    """Returns one sentence for each kind of trouble with elections in each cluster."""
-    found: list[str] = []
-    for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
-        if not reset:
-            terms = _Terms(list(events))
-            # A line that could not be read may be the one that shows the leader.
-            if not record.unread.doubt:
-                found += itertools.islice(terms.never_end(), 1)
-            found += itertools.islice(terms.never_stop(), 1)
-    return tuple(found)
-
-
-def never_elected(events: Sequence[RaftEvent]) -> bool:
-    """Whether split votes explain why one cluster's events show no leader.
-
-    If they do not, the leaders' lines may just not have been read.
-    """
-    terms = _Terms(events)
-    failed = list(terms.candidates)
-    return not terms.led and len(failed) >= _FAILED and terms.split(failed)
+    """Returns one sentence for each kind of trouble with elections."""
+    terms = _Terms(record.events)
+    return (*itertools.islice(terms.never_end(), 1), *itertools.islice(terms.never_stop(), 1))
 
 
 class _Terms:
-    """Who ran, voted and led in each term of one cluster."""
+    """Who ran, voted and led in each term of a run."""
 
     def __init__(self, events: Sequence[RaftEvent]) -> None:
         self.servers: set[str] = set()
@@ -80,7 +63,7 @@ class _Terms:
             self.led.add(m.term)
             if e.kind == "receive" and m.term >= (term or 0):
                 waited = self._since_heard(e, m.term)
-                # A log that shows only the messages with new entries says nothing about heartbeats.
+                # A message with new entries says nothing about the interval of heartbeats.
                 if waited is not None and e.last == self._heard[server].last:
                     self.intervals.append(waited)
                 self._heard[server] = e

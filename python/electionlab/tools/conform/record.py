@@ -5,7 +5,6 @@ from __future__ import annotations
 import bisect
 import dataclasses
 import functools
-import itertools
 from typing import Any, NamedTuple
 
 from electionlab.tools.conform.unread import Unread
@@ -66,17 +65,6 @@ class Log(NamedTuple):
         return index
 
 
-class Entry(NamedTuple):
-    """A Raft log entry's term and index (``at``), and the input line that mentions the entry."""
-
-    term: int
-    at: int
-    line: int
-
-    def __str__(self) -> str:
-        return f"entry {self.at} of term {self.term}"
-
-
 class Message(NamedTuple):
     """A Raft message in a recorded run. A field is None if the record omits it.
 
@@ -118,18 +106,16 @@ class RaftEvent:
     A field is None if the line does not show its value.
 
     Attributes:
-        kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
-            "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
-            the others), "answer" (to any read), "broken" (the simulator reports a violation),
-            "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
-        time: The event's timestamp, in any unit. It orders plots and informs warnings.
+        kind: "send", "receive", "crash", "restart", "write" (begins a write), "change" (of
+            members), "accept" or "discard" (entries), "read" (without asking the others), "answer"
+            (to any read), "broken" (the simulator reports a violation), "elected" (before it
+            appends anything), or just "state".
+        time: The event's timestamp, in any unit. Only the warnings use it.
         last: The index of the server's last entry.
-        tally: How many votes a leader says that it has counted, including its own.
-        counted: The servers whose votes a candidate or leader says that it has counted.
         durable: Whether the message leaves only after the sender's state is on its disk.
-        detail: For a change, the new voters. For a discard, the first index. For an apply, the
-            index and the value. For a broken invariant, its name. For a simulated restart, the line
-            of the last completed write, 0 if there was none, or -1 if the disk is lost.
+        detail: For a change, the new voters. For a discard, the first index. For a broken
+            invariant, its name. For a simulated restart, the line of the last completed write, 0 if
+            there was none, or -1 if the disk is lost.
     """
 
     line: int
@@ -146,29 +132,6 @@ class RaftEvent:
     message: Message | None = None
     durable: bool = False
     detail: Any = None
-    tally: int | None = None
-    counted: tuple[str, ...] = ()
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The event's own server, and the other servers whose messages it shows."""
-        peers = (self.message.sender, self.message.receiver) if self.message else ()
-        return self.server, *peers, *self.counted
-
-    @property
-    def log_end(self) -> Entry | None:
-        """The server's last log entry, or None if this event lacks the entry's term or index."""
-        m, term, index = self.message, self.last_term, self.last
-        if m and m.kind == "VoteRequest" and self.kind == "send":
-            term, index = m.at_term, m.at
-        return None if term is None or index is None else Entry(term, index, self.line)
-
-    @property
-    def length(self) -> int | None:
-        """The length of the server's Raft log, or None if this event does not reveal it."""
-        if self.kind == "discard":
-            return max(0, int(self.detail) - 1)
-        return end.at if self.last is None and (end := self.log_end) else self.last
 
 
 class Disk(NamedTuple):
@@ -180,17 +143,27 @@ class Disk(NamedTuple):
     line: int = 0
 
 
+class Gap(NamedTuple):
+    """A sign that something is missing: a line, and what is odd about it."""
+
+    line: int
+    sign: str
+
+    def __str__(self) -> str:
+        return f"line {self.line} {self.sign}"
+
+
 @dataclasses.dataclass
 class Record:
     """The events of a recorded run, with its initial state and any signs that events are missing.
 
     Attributes:
-        format: "etcd", "electionlab" or "text".
-        missing: What may be missing, to judge by the file: "nothing", "events" or "restarts".
-        gap: The first sign that something is missing: a line, and what is odd about it.
-        replayable: Whether the events have all the fields that a replay needs.
+        format: "etcd", "electionlab", or "program" for the steps that `test_raft` judges.
+        gap: The first sign that something is missing.
+        replayable: False if the file proves that it lacks something that a replay needs.
+        may_lack_restart: Whether the signs of gaps suggest that even a restart may be missing.
+        cut_line: The number of the last line if it is cut short, and otherwise 0.
         voters: The initial voters, unless the events show them.
-        fixed: Whether the voters are known to stay the same.
         quorum: The option of the same name in `electionlab.Raft`.
         disks: The initial disks, unless the events show them.
         leader: The server that leads from the start.
@@ -198,52 +171,22 @@ class Record:
         doubt: If violations from some line on may not be the servers' fault, that line and the
             reason. Otherwise None.
         unread: The lines that were not understood.
-        members: For a text log, the voters of each cluster, by the line of its first event.
-        sized_by_starts: Whether any of these come from the log's start lines.
-        passing: The lines that show a role only in passing: it comes from the pattern's group
-            ``role``, and the server's next line does not repeat it.
-        tested: Whether a text log has lines of the tester of MIT 6.5840, or of ``go test``.
-        leftovers: The events of killed servers between two tests, which are not among ``events``.
     """
 
     format: str
     events: list[RaftEvent]
     servers: list[str]
-    missing: str = "nothing"
-    gap: tuple[int, str] | None = None
+    gap: Gap | None = None
     replayable: bool = True
+    may_lack_restart: bool = False
+    cut_line: int = 0
     voters: Voters | None = None
-    fixed: bool = False
     quorum: Any = "majority"
     disks: dict[str, Disk] = dataclasses.field(default_factory=dict)
     leader: str = NOBODY
     commit: int = 0
     doubt: tuple[int, str] | None = None
     unread: Unread = dataclasses.field(default_factory=Unread)
-    members: dict[int, tuple[str, ...]] = dataclasses.field(default_factory=dict)
-    sized_by_starts: bool = False
-    passing: set[int] = dataclasses.field(default_factory=set)
-    tested: bool = False
-    leftovers: list[RaftEvent] = dataclasses.field(default_factory=list)
-
-    def clusters(self) -> list[Record]:
-        """Returns one record for each cluster, with its own voters and without "reset" events."""
-        if self.format != "text":
-            return [self]
-        found = []
-        for events, names in self._parts:
-            voters = self.members.get(events[0].line, ())
-            cluster = dataclasses.replace(self, events=events, servers=in_order({*names, *voters}))
-            if voters:
-                cluster.voters, cluster.fixed = (voters, ()), True
-            found.append(cluster)
-        return found
-
-    @functools.cached_property
-    def _parts(self) -> list[tuple[list[RaftEvent], set[str]]]:
-        groups = itertools.groupby(self.events, lambda e: e.kind == "reset")
-        parts = [list(events) for reset, events in groups if not reset]
-        return [(events, {name for e in events for name in e.names}) for events in parts]
 
     @functools.cached_property
     def first_term(self) -> int:

@@ -40,18 +40,6 @@ RULES = {
 }
 
 
-class Election(NamedTuple):
-    """An election that cannot have happened, because it has two leaders or too few votes.
-
-    ``granted`` are the votes that are possible, and ``wins`` says whether some votes are enough.
-    """
-
-    term: int
-    leaders: tuple[str, ...]
-    granted: frozenset[str] = frozenset()
-    wins: Callable[[frozenset[str]], bool] = bool
-
-
 class BrokenRuleError(Exception):
     """Raised when a recorded event cannot occur in any valid Raft run.
 
@@ -61,8 +49,6 @@ class BrokenRuleError(Exception):
         earlier: The line that the event contradicts, or 0.
         server: The subject of `description`, if it may be another server.
         line: The event's line.
-        also: Further lines that are worth quoting.
-        election: The impossible election, if a voter may be at fault instead of the leader.
     """
 
     def __init__(self, rule: str, description: str, earlier: int = 0) -> None:
@@ -70,39 +56,11 @@ class BrokenRuleError(Exception):
         self.rule, self.description, self.earlier = rule, description, earlier
         self.server: str | None = None
         self.line = 0
-        self.also: tuple[int, ...] = ()
-        self.election: Election | None = None
 
     def by(self, server: str | None, line: int = 0) -> BrokenRuleError:
         """Sets the server and the line of this violation, and returns the violation."""
         self.server, self.line = server, line
         return self
-
-
-class OutOfStepsError(Exception):
-    """Raised when a search has used up the steps that its `StepLimit` allows."""
-
-
-class StepLimit:
-    """A limit on how much work the search for a valid Raft run may do, counted in steps.
-
-    The limit counts steps rather than seconds, so that the verdict does not depend on the machine's
-    speed.
-    """
-
-    #: Processing one event counts as this many steps.
-    PER_EVENT = 10
-    #: The fixed part of the step limit. The limit also grows with the number of events.
-    BASE = 3_000_000
-
-    def __init__(self, events: int) -> None:
-        self._left = self.BASE + 3 * self.PER_EVENT * events
-
-    def spend(self, steps: int = 1) -> None:
-        """Uses up some steps, and raises `OutOfStepsError` if the limit is exceeded."""
-        self._left -= steps
-        if self._left < 0:
-            raise OutOfStepsError
 
 
 def at(line: int) -> str:

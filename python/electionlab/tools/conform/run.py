@@ -1,33 +1,25 @@
-"""Implements `conform`, which checks a recorded run against Raft's rules."""
+"""Implements `conform`, which checks a complete trace against Raft's rules."""
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import io
 import json
 import os
-import re
 import textwrap
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import no_such, path_of, whole_number
-from electionlab.protocols.catalog import Protocol
-from electionlab.tools.conform import coverage, liveness, printing
-from electionlab.tools.conform.complete.replay import Replay
+from electionlab._util.validation import path_of, truth, whole_number
+from electionlab.tools.conform import liveness
 from electionlab.tools.conform.excerpt import Excerpt
-from electionlab.tools.conform.partial.search import explain
-from electionlab.tools.conform.readers import etcd, native, text
-from electionlab.tools.conform.record import RaftEvent, Record
-from electionlab.tools.conform.rules import (
-    RULES,
-    BrokenRuleError,
-    OutOfStepsError,
-    StepLimit,
-    listed,
-)
+from electionlab.tools.conform.readers import etcd, native
+from electionlab.tools.conform.record import Gap, RaftEvent, Record
+from electionlab.tools.conform.replay import Replay
+from electionlab.tools.conform.rules import RULES, BrokenRuleError, listed
 from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.tools.conform.unread import UnreadLines
 from electionlab.tools.logs.lines import COLOUR
@@ -39,27 +31,24 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: The argument ``missing`` of `conform` says which events a recorded run may lack. This dict maps
-#: each allowed value to its meaning.
-MISSING = {
-    "nothing": "the record is complete",
-    "events": "events may be missing, but every restart is recorded",
-    "restarts": "any event may be missing, even a restart",
-}
 #: How many kinds of lines that were not understood a result has, and how many of them it prints.
 _UNREAD_KEPT, _UNREAD_PRINTED = 20, 3
-_HASHICORP = re.compile(rb": (?:entering (?:follower|candidate) state|election won): ")
-_ABOUT_LEADERS = re.compile(r"lead|\bwon\b|\bwins?\b|elected|majority", re.IGNORECASE)
 _MAX_BYTES = 256_000_000
 #: Missing trace lines can cause a false violation before the trace shows that any are missing. A
 #: violation may therefore be ignored if evidence of missing lines follows within this many lines.
-_NEAR = 200
+_LINES_UNTIL_GAP_SHOWS = 200
 #: If a trace lacks a few lines, a valid run can appear to break these Raft rules. The false
 #: violation may be the first sign that lines are missing.
-_LIKE_GAPS = (
+_RULES_BROKEN_BY_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
 )  # fmt: skip
+#: An etcd trace shows no reads.
+_RULES_OF_READS = ("replaced_leaders_answer_no_read", "read_after_own_commit")
+_NOT_A_TRACE = (
+    "this is neither a lab trace with its header nor a trace of etcd's library (-tags=with_tla), "
+    "so test your own Raft with `electionlab test-raft`"
+)
 
 
 @explained
@@ -77,17 +66,15 @@ class Conformance:
         sentence: The reason for the verdict.
         protects: The invariant that the checker reports once breaking this rule does harm, if any.
         evidence: The text of that line and of the line that it contradicts, by line number.
-        explanation: For a valid record with gaps, the elections that need unrecorded votes.
         warnings: Elections that never end or never stop. They do not change the verdict.
         events: The number of events in the record.
         kinds: The number of events of each kind.
-        unchecked: The rules that could not be checked at all, each with what the record lacks.
+        unchecked: The rules that were not checked. If the trace has a gap, these are all rules.
         unread_lines: The number of lines that were not understood.
         unread: The 20 commonest kinds of such lines. Each has a ``count``, the ``line`` and the
             ``text`` of the first one, and a ``reason``.
-        format: "etcd", "electionlab" or "text".
-        missing: What the record was allowed to leave out; see `conform`.
-        assumption: The meaning of `missing`, as a sentence.
+        format: "etcd" or "electionlab".
+        assumption: What the verdict takes for granted, or "" if the trace was not judged.
     """
 
     verdict: Literal["valid", "invalid", "unknown"]
@@ -97,15 +84,13 @@ class Conformance:
     sentence: str
     protects: str | None = None
     evidence: dict[int, str] = dataclasses.field(default_factory=dict, repr=False)
-    explanation: tuple[str, ...] = dataclasses.field(default=(), repr=False)
     warnings: tuple[str, ...] = dataclasses.field(default=(), repr=False)
     events: int
     kinds: dict[str, int] = dataclasses.field(repr=False)
-    unchecked: dict[str, tuple[str, ...]] = dataclasses.field(repr=False)
+    unchecked: tuple[str, ...] = dataclasses.field(repr=False)
     unread_lines: int
     unread: tuple[UnreadLines, ...] = dataclasses.field(repr=False)
     format: str
-    missing: str
     assumption: str = dataclasses.field(repr=False)
     _record: Record = dataclasses.field(repr=False, compare=False)
 
@@ -120,7 +105,9 @@ class Conformance:
         lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
         lines += [line for w in self.warnings for line in textwrap.wrap(f"Warning: {w}.", 96)]
         lines += self._coverage()
-        return "\n".join([*lines, *textwrap.wrap(f"Assumed: {self.assumption}.", 96)])
+        if self.assumption:
+            lines += textwrap.wrap(f"Assumed: {self.assumption}.", 96)
+        return "\n".join(lines)
 
     def _coverage(self) -> list[str]:
         """Says what was read, what was not understood, and which rules could not be checked."""
@@ -133,12 +120,9 @@ class Conformance:
             lines.append(f"{group.line:>7} | {group.text}")
             lines.append(f"{'':>7}   {group.reason}{more}")
         if self.unchecked:
-            # After a violation, the names of the other rules would only distract from it.
-            names = "" if self.verdict == "invalid" else f" ({', '.join(self.unchecked)})"
+            # Beside a violation or a doubt, the names of the other rules would only distract.
+            names = f" ({', '.join(self.unchecked)})" if self.verdict == "valid" else ""
             lines += _wrapped(f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}.")
-        lacking = dict.fromkeys(need for needs in self.unchecked.values() for need in needs)
-        if (wanted := [n for n in lacking if "trace" not in n]) and self.verdict != "invalid":
-            lines += _wrapped(f"To check more, show: {', '.join(wanted)}.")
         return lines
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -196,35 +180,21 @@ def _count(number: int, noun: str) -> str:
 
 
 @explained
-def conform(
-    trace: str | os.PathLike[str] | Trace,
-    protocol: str | Protocol | type[Protocol] = "raft",
-    *,
-    pattern: str | os.PathLike[str] | None = None,
-    missing: str | None = None,
-    servers: int | None = None,
-) -> Conformance:
-    """Judges whether Raft allows a recorded run.
+def conform(trace: str | os.PathLike[str] | Trace, *, complete: bool = False) -> Conformance:
+    """Judges whether Raft, with any of its extensions, allows a complete trace of a run.
 
     Args:
         trace: A `Trace`, or a file of at most 256 MB, which may be gzipped. The file can be a state
-            trace of etcd's raft library, an electionlab trace, or a text log. "-" is the standard
-            input.
-        protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
-            its extensions. For a text log, an instance also supplies ``servers`` and the quorum.
-        pattern: A pattern file that describes a text log, or one of the built-in patterns "mit"
-            and "hashicorp". By default, the file's lines decide between these two.
-        missing: What the record may leave out: "nothing", "events" (but no restart) or "restarts"
-            (and any other event). By default, a trace counts as complete unless it shows signs of
-            gaps, and a text log may leave out events.
-        servers: The number of servers in the cluster of a text log. By default, each cluster's
-            start lines tell it.
+            trace of etcd's raft library or an electionlab trace. "-" is the standard input.
+        complete: Whether you know that no line is missing. By default, the verdict is "unknown" if
+            the trace shows signs of a gap, or if one missing reply would explain a violation.
 
     Returns:
         The verdict. For an invalid run, it names the first event that no allowed run explains.
 
     Raises:
-        ValueError: An argument is out of range, or the file is not a record of Raft.
+        ValueError: An argument is out of range, or the file is not such a trace. For a Raft
+            that only prints, use `test_raft`.
         OSError: A file cannot be read.
 
     Example:
@@ -232,16 +202,7 @@ def conform(
         >>> el.conform(el.museum.run("double-vote").run.cluster().trace).rule
         'one_vote_per_term'
     """
-    name = getattr(protocol, "name", protocol)
-    if name not in ("raft", "raft_log"):
-        raise ValueError(f"protocol={name!r}: must be 'raft' or 'raft_log'")
-    if missing not in (None, *MISSING):
-        raise no_such("missing", missing, MISSING)
-    if servers is not None:
-        servers = whole_number("servers", servers, 1, MAX_SERVERS)
-    elif isinstance(protocol, Protocol):
-        servers = protocol.nodes
-    phrases = None if pattern is None else text.read_pattern(pattern)
+    complete = truth("complete", complete)
     source = "trace" if isinstance(trace, Trace) else path_of("trace", trace)
     try:
         if isinstance(trace, Trace):
@@ -250,12 +211,10 @@ def conform(
             data = _in_utf8(untrusted.read_input(_MAX_BYTES))
         else:
             data = _in_utf8(untrusted.read_bytes(source, _MAX_BYTES))
-        record = _read(data, phrases, servers)
+        record = _read(data)
     except ValueError as error:
         raise ValueError(untrusted.shown(f"{source}: {error}")) from None
-    if isinstance(protocol, Protocol) and record.format == "text":
-        record.quorum = protocol.options["quorum"]
-    return _judge(record, missing, data)
+    return _judge(record, complete, data)
 
 
 def _in_utf8(data: bytes) -> bytes:
@@ -265,46 +224,33 @@ def _in_utf8(data: bytes) -> bytes:
     return data.removeprefix(b"\xef\xbb\xbf")
 
 
-def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Record:
+def _read(data: bytes) -> Record:
     if not data or data.isspace():
         raise ValueError("the file is empty")
     lines = io.BytesIO(data)
-    if pattern is None:
-        first = data[: untrusted.MAX_TEXT].partition(b"\n")[0].strip()
-        if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
-            return native.read(untrusted.parse_json(next(lines)), lines)
-        if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
-            return etcd.read(lines)
-        if _HASHICORP.search(data):
-            return _read_hashicorp(lines, servers)
-    return text.read(lines, pattern or text.read_pattern("mit"), servers)
-
-
-def _read_hashicorp(lines: Iterable[bytes], servers: int | None) -> Record:
-    record = text.read(lines, text.read_pattern("hashicorp"), servers)
-    if servers is None:
-        # The library's servers may start long before they become voters.
-        record.members, record.sized_by_starts = {}, False
-    if any(e.server.endswith("raft") for e in record.events):
-        record.doubt = 1, "the logger's name may stand for several servers, so name each by its ID"
+    first = data[: untrusted.MAX_TEXT].partition(b"\n")[0].strip()
+    if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
+        return native.read(untrusted.parse_json(next(lines)), lines)
+    record = etcd.read(lines)
+    if not record.events:
+        raise ValueError(_NOT_A_TRACE)
     return record
 
 
 class _Finding(NamedTuple):
-    """The result of checking a recorded run.
-
-    ``missing`` says which events the recording may lack.
+    """The result of checking a record.
 
     Attributes:
+        broken: The first violation, if any.
         doubt: A reason why there is no verdict, even if a rule seems to be broken.
-        certain_at: The line at which a replay stopped.
+        certain_at: The line at which the replay stopped.
+        replayed: False if the record has a gap, or cannot be checked for another reason.
     """
 
-    missing: str
     broken: BrokenRuleError | None = None
     doubt: str = ""
-    explanation: tuple[str, ...] = ()
     certain_at: int = 0
+    replayed: bool = True
 
 
 def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Finding:
@@ -317,174 +263,86 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
             # violations, because a missing trace line could explain them. But now the rule is
             # certainly broken.
             same = (first for first in replay.excused if first.rule == broken.rule)
-            return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
+            return _Finding(next(same, broken.by(e.server, e.line)), certain_at=e.line)
     if not replay.excused:
-        return _Finding("nothing")
+        return _Finding()
     doubt = (
         "the trace may just lack a line, such as the arrival of a reply, so pass "
-        "--missing nothing if it is complete, or --missing events if it is not"
+        "--complete if you know that it does not"
     )
-    return _Finding("nothing", replay.excused[0], doubt)
+    return _Finding(replay.excused[0], doubt)
 
 
-def _search(record: Record, missing: str, guess_restarts: bool) -> _Finding:
-    budget, explanation = StepLimit(len(record.events)), []
-    excused, finder = None, printing.FlawFinder(record, guess_restarts)
-    try:
-        for cluster in record.clusters():
-            try:
-                explanation += explain(cluster, cluster.events, missing, budget)
-            except BrokenRuleError as broken:
-                found = _Finding(missing, broken)
-                if record.format == "text":
-                    found = _without_flaws(finder, cluster, found)
-                if not found.doubt:
-                    return found
-                excused = excused or found
-    except OutOfStepsError:
-        doubt = "the search ran out of steps, so judge the record in parts"
-        return excused or _Finding(missing, doubt=doubt)
-    return excused or _Finding(missing, explanation=tuple(explanation))
-
-
-def _without_flaws(finder: printing.FlawFinder, cluster: Record, found: _Finding) -> _Finding:
-    """Judges a refused cluster again, without each flaw of the printing that it shows signs of.
-
-    Returns a violation that no flaw explains. If there is none, returns the first violation with
-    its likely cause as the doubt.
-    """
-    first, causes = found, []
-    while refusal := found.broken:
-        for flaw in finder.flaws(cluster, refusal):
-            if flaw.cause in causes:
-                continue
-            cured = dataclasses.replace(cluster, events=flaw.events)
-            missing = max(found.missing, flaw.missing, key=list(MISSING).index)
-            again = _Finding(missing)
-            try:
-                explain(cured, cured.events, missing, StepLimit(len(cured.events)))
-            except BrokenRuleError as broken:
-                # The cure may only have moved the violation, or have caused an earlier one.
-                if broken.line <= refusal.line:
-                    continue
-                again = _Finding(missing, broken)
-            cluster, found = cured, again
-            causes.append(flaw.cause)
-            break
-        else:
-            return found
-    return first._replace(doubt=causes[0])
-
-
-def _violation_before_gap(record: Record) -> _Finding | None:
-    """Replays the trace up to the first sign of missing lines, and returns any violation found.
+def _violation_before(gap: Gap, record: Record) -> _Finding | None:
+    """Replays an etcd trace up to the first sign of a gap, and returns any certain violation.
 
     This check comes first, because a real violation can make a complete trace look as if later
     lines were missing.
     """
-    if record.gap is None or not record.replayable:
-        return None
-    sign = record.gap[0]
-    found = _replay(record, (e for e in record.events if e.line < sign), lenient=True)
+    found = _replay(record, (e for e in record.events if e.line < gap.line), lenient=True)
     if found.broken is None or found.doubt:
         return None
-    suspect = record.missing == "restarts" or found.broken.rule in _LIKE_GAPS
-    return None if suspect and sign - found.certain_at <= _NEAR else found
+    suspect = record.may_lack_restart or found.broken.rule in _RULES_BROKEN_BY_GAPS
+    return None if suspect and gap.line - found.certain_at <= _LINES_UNTIL_GAP_SHOWS else found
 
 
-def _find(record: Record, asked: str | None) -> _Finding:
-    missing = asked or record.missing
-    if obstacle := _obstacle(record):
-        return _Finding(missing, doubt=obstacle)
-    # An etcd trace does not say whether events are missing. So `missing` is only a guess, unless
-    # the caller specified it.
-    guessed = asked is None and record.format == "etcd"
-    if guessed and (found := _violation_before_gap(record)):
+def _find(record: Record, complete: bool) -> _Finding:
+    if len(record.servers) > MAX_SERVERS:
+        doubt = f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
+        return _Finding(doubt=doubt, replayed=False)
+    # An etcd trace does not count its lines, so some may be missing unless the caller knows better.
+    lenient = record.format == "etcd" and not complete
+    if (gap := record.gap) and not (complete and record.replayable):
+        if lenient and record.replayable and (found := _violation_before(gap, record)):
+            return found
+        doubt = f"only a complete trace can be judged, but this one has a gap: {gap}"
+        return _Finding(doubt=doubt, replayed=False)
+    # An electionlab trace lists the servers' initial disks in its header. So it can be checked even
+    # if no event shows a term, vote or entry.
+    if not record.disks and all(e.term is None for e in record.events):
+        return _Finding(doubt="no event shows a term, a vote or an entry", replayed=False)
+    found = _replay(record, record.events, lenient)
+    if found.broken:
         return found
-    if missing == "nothing" and record.replayable:
-        found = _replay(record, record.events, guessed)
-    else:
-        found = _search(record, missing, asked is None)
-    if not found.broken and (e := next((e for e in record.events if e.kind == "broken"), None)):
+    if e := next((e for e in record.events if e.kind == "broken"), None):
         description = "breaks an invariant in a part of its state that only the simulator could see"
-        return _Finding(missing, BrokenRuleError(e.detail, description).by(e.server, e.line))
+        return _Finding(BrokenRuleError(e.detail, description).by(e.server, e.line))
+    if record.cut_line:
+        doubt = f"line {record.cut_line} is cut short, but Raft allows the events before it"
+        return _Finding(doubt=doubt)
     return found
 
 
-def _obstacle(record: Record) -> str:
-    """Returns the reason why a recorded run cannot be checked at all, or "" if it can."""
-    most = max((len(cluster.servers) for cluster in record.clusters()), default=0)
-    if most > MAX_SERVERS:
-        return f"the record names {most} servers, but the model has {MAX_SERVERS}"
-    if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
-        if record.format == "text":
-            return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        # An electionlab trace lists the servers' initial disks in its header. So it can be checked
-        # even if no event shows a term, vote or entry.
-        if not record.disks:
-            return "no event shows a term, a vote or an entry"
-    return ""
-
-
-def _assumption(record: Record, asked: str | None, found: _Finding) -> str:
-    words = MISSING[found.missing]
-    if record.gap and not asked and found.missing != "nothing":
-        words += " (line {} {})".format(*record.gap)
+def _assumption(record: Record) -> str:
+    words = "the record is complete"
     silent = set(record.servers) - {e.server for e in record.events}
     if silent and record.format == "etcd":
         words += untrusted.shown(f"; the servers {listed(silent)} have no lines in the file")
-    if record.sized_by_starts:
-        sizes = sorted({len(members) for members in record.members.values()})
-        words += f"; the start lines show whole clusters (of {', '.join(map(str, sizes))} servers)"
-    restarted = found.broken and found.broken.rule.endswith("never_decreases")
-    if restarted and record.format == "text" and not asked and not found.doubt:
-        words += "; if the server restarted or an old instance still prints, use --missing restarts"
     return words
 
 
-def _too_little_read(record: Record, replayed: bool) -> str:
-    """Returns why a record without a violation cannot be called valid, or "" if it can."""
-    if record.unread.doubt:
-        return f"{record.unread.doubt}, so it may hide a violation; adapt the line or the pattern"
-    # A complete trace without a leader proves that there was none.
-    if replayed or record.leader or any(e.role == "leader" for e in record.events):
-        return ""
-    doubt = "no leader was read, so no election could be judged"
-    if record.format != "text":
-        return doubt
-    for group in record.unread.groups.values():
-        if _ABOUT_LEADERS.search(group.text):
-            return f"{doubt}; if line {group.line} shows one, give the pattern a phrase for it"
-    if all(liveness.never_elected(cluster.events) for cluster in record.clusters() or [record]):
-        return ""
-    return f"{doubt}; print a leader line, or give the pattern a phrase for yours"
-
-
-def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
-    missing, broken, doubt, explanation, _ = found = _find(record, asked)
-    lines = [e.line for e in record.events if e.kind != "reset"]
+def _judge(record: Record, complete: bool, data: bytes) -> Conformance:
+    broken, doubt, _, replayed = _find(record, complete)
+    lines = [e.line for e in record.events]
+    kinds = collections.Counter(e.message.kind if e.message else e.kind for e in record.events)
+    unchecked = _RULES_OF_READS if record.format == "etcd" else ()
     unread = record.unread.commonest()
     about: dict[str, Any] = {
-        "kinds": coverage.kinds(record),
-        "unchecked": coverage.unchecked(record, missing),
+        "kinds": dict(kinds.most_common()),
+        "unchecked": unchecked if replayed else tuple(RULES),
         "unread_lines": sum(group.count for group in unread),
         "unread": tuple(unread[:_UNREAD_KEPT]),
         "events": len(lines),
         "format": record.format,
-        "missing": missing,
         "_record": record,
-        "assumption": _assumption(record, asked, found),
-        "warnings": liveness.warnings(record),
+        "assumption": _assumption(record) if replayed else "",
+        "warnings": liveness.warnings(record) if replayed else (),
     }
     if broken is None:
-        replayed = missing == "nothing" and record.replayable
-        if doubt := doubt or _too_little_read(record, replayed):
+        if doubt:
             return Conformance(verdict="unknown", sentence=doubt, **about)
-        counted = _count(len(lines), "event")
-        sentence = f"the search found votes, logs and an order that fit all {counted}"
-        if replayed:
-            sentence = f"Raft allows all {counted}"
-        return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
+        sentence = f"Raft allows all {_count(len(lines), 'event')}"
+        return Conformance(verdict="valid", sentence=sentence, **about)
     sentence = untrusted.shown(f"server {broken.server} {broken.description}", 600)
     if record.doubt and broken.line >= record.doubt[0]:
         doubt = record.doubt[1]
@@ -494,7 +352,7 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     evidence = {
         number: untrusted.shown(COLOUR.sub("", line.decode(errors="replace")).strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
-        if number in (broken.earlier, broken.line, *broken.also)
+        if number in (broken.earlier, broken.line)
     }
     return Conformance(
         verdict="invalid",

@@ -7,12 +7,7 @@ import dataclasses
 from electionlab._util import untrusted
 
 #: Lines are alike if their first characters differ only in digits.
-_COMPARED = 48
-
-
-def wording_of(text: str) -> str:
-    """Returns the beginning of a text without its digits."""
-    return text[:200].encode().translate(None, b"0123456789").decode()
+_COMPARED_CHARACTERS = 48
 
 
 @dataclasses.dataclass(slots=True)
@@ -33,20 +28,15 @@ class UnreadLines:
 
 
 class Unread:
-    """The lines that were not understood, grouped by their wording.
-
-    Attributes:
-        doubt: Names the first line that seems to be an event, but could not be read. Such a line
-            may hide a violation. It is "" if there is none.
-    """
+    """The lines that were not understood, grouped by their wording."""
 
     def __init__(self) -> None:
         self.groups: dict[tuple[str, str], UnreadLines] = {}
-        self.doubt = ""
 
-    def add(self, line: int, text: str, reason: str, wording: str = "") -> None:
-        """Counts a line. It is grouped by ``wording``, which by default is that of all its text."""
-        key = reason, (wording or wording_of(text))[:_COMPARED]
+    def add(self, line: int, text: str, reason: str) -> None:
+        """Counts a line, together with those that differ from it only in digits."""
+        wording = text[:200].encode().translate(None, b"0123456789").decode()
+        key = reason, wording[:_COMPARED_CHARACTERS]
         if key not in self.groups:
             self.groups[key] = UnreadLines(0, line, untrusted.shown(text, 200), reason)
         self.groups[key].count += 1

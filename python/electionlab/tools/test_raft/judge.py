@@ -17,8 +17,8 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from electionlab.tools.conform import rules
-from electionlab.tools.conform.complete.replay import Replay, Request, Server
 from electionlab.tools.conform.record import NOBODY, Disk, Log, Message, RaftEvent, Record
+from electionlab.tools.conform.replay import Replay, Request, Server
 from electionlab.tools.conform.rules import BrokenRuleError
 from electionlab.tools.test_raft.steps import Step
 

@@ -16,16 +16,14 @@ from conformance import (
     damaged,
     judged,
     lines_of,
-    main,
     run_with_faults,
-    sampled,
 )
 from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
 from electionlab.tools.conform import EXAMPLE
-from electionlab.tools.conform.rules import RULES, StepLimit
+from electionlab.tools.conform.rules import RULES
 from tests.support import ROOT
 
 PAGE = (ROOT / "docs/reference/conform.md").read_text(encoding="utf-8")
@@ -42,15 +40,10 @@ def judge(tmp_path: Path) -> Judge:
     return lambda lines, **options: judged(lines, tmp_path, **options)
 
 
-def printed(events: str) -> list[str]:
-    return [f"{time:06} INFO S{event}" for time, event in enumerate(events.split("; "))]
-
-
 def assert_accepted(judge: Judge, lines: list[str], seed: int) -> None:
     for how, kept in damaged(lines, seed):
         result = judge(kept)
-        assert result.verdict == "valid", f"{how}: {result}"
-        assert how != "complete" or result.missing == "nothing", result.assumption
+        assert result.verdict == ("valid" if kept == lines else "unknown"), f"{how}: {result}"
 
 
 @pytest.mark.parametrize("seed", range(2 * len(VARIANTS)))
@@ -88,58 +81,71 @@ def test_museum_exhibits_get_the_documented_verdicts(name: str) -> None:
     assert ("only the simulator" in result.sentence) == (name == "install-ignores-members")
 
 
-@pytest.mark.parametrize(
-    "bug", ["double vote", "commit of an old term", "vote for a stale log", "commit beyond the log"]
-)
-def test_planted_bugs_are_refused_despite_gaps(judge: Judge, bug: str) -> None:
-    *lines, last = lines_of(TRACES / (bug.replace(" ", "_") + ".ndjson.gz"))
-    assert judge([*sampled(lines, 0.1, 0), last], missing="events").rule == BUGS[bug][0]
+def with_gap(lines: list[str], gap: str) -> list[str]:
+    """Damages a trace. Line 1 stays, because a lab trace cannot be read without its header."""
+    return {
+        "start": [lines[0], *lines[60:]],
+        "middle": [*lines[:100], *lines[130:]],
+        "half a line": [*lines[:100], lines[100][:60], *lines[101:]],
+        "garbage": [*lines[:100], *(30 * ["\x00 garbage"]), *lines[130:]],
+        "cut": [*lines[:100], lines[100][:60]],
+    }[gap]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("what", "count"), [("tiny", 60), ("text", 2)])
-def test_allowed_text_logs_are_accepted(what: str, count: int, tmp_path: Path) -> None:
-    assert main(what, count, tmp_path)
+@pytest.mark.parametrize("gap", ["start", "middle", "half a line", "garbage", "cut"])
+@pytest.mark.parametrize("source", ["etcd", "lab"])
+def test_a_trace_with_a_gap_is_unknown_and_the_gap_is_located(
+    judge: Judge, source: str, gap: str
+) -> None:
+    lines = lines_of(TRACES / "allowed_11.ndjson.gz")
+    if source == "lab":
+        cluster = el.Cluster(el.RaftLog(5), seed=1)
+        cluster.run(until=1000)
+        lines = list(cluster.trace.file_lines())
+    result = judge(with_gap(lines, gap))
+    assert result.verdict == "unknown"
+    line = int(re.findall(r"line (\d+)", result.sentence)[0])
+    assert 0 <= line - (2 if gap == "start" else 101) <= 40
+    assert not result.warnings
+
+
+def test_a_gap_that_the_file_proves_cannot_be_overruled(judge: Judge) -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run(until=1000)
+    result = judge(list(cluster.trace.file_lines())[:-10], complete=True)
+    assert (result.verdict, result.unchecked) == ("unknown", tuple(RULES))
+    assert "rows" in result.sentence
+    assert "Assumed" not in str(result)
+
+
+def test_a_violation_long_before_a_gap_is_refused(judge: Judge) -> None:
+    lines = lines_of(TRACES / "double_vote.ndjson.gz")
+    assert judge([*lines, lines[0][:60], lines[-1]]).line == len(lines)
+
+
+def test_lines_beside_a_trace_are_counted(judge: Judge) -> None:
+    header, *rows = el.Cluster(el.Raft(3), seed=1, initial_leader=1).trace.file_lines()
+    assert [lines.line for lines in judge([header, "{damaged", *rows]).unread] == [2]
+    assert [lines.line for lines in judge(['{"msg":"hi"}', *lines_of(EXAMPLE)]).unread] == [1]
 
 
 @pytest.mark.slow
 def test_no_single_missing_line_leads_to_a_violation(judge: Judge) -> None:
     lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
     records = [lines[:cut] + lines[cut + 1 :] for cut in range(len(lines))]
-    by_verdict = {judge(record).verdict: record for record in records}
-    assert set(by_verdict) == {"valid", "unknown"}
-    assert judge(by_verdict["unknown"], missing="nothing").verdict == "invalid"
-    assert judge(by_verdict["unknown"], missing="events").verdict == "valid"
+    results = [judge(record) for record in records]
+    assert {result.verdict for result in results} == {"valid", "unknown"}
+    doubtful = next(n for n, result in enumerate(results) if "--complete" in result.sentence)
+    assert judge(records[doubtful], complete=True).verdict == "invalid"
 
 
-@pytest.mark.parametrize(
-    ("name", "cut", "verdict"),
-    [("repeated_vote", 79, "unknown"), ("ignored_request", 112, "valid")],
-)
-def test_an_older_message_is_not_mistaken_for_a_missing_one(
-    judge: Judge, name: str, cut: int, verdict: str
+@pytest.mark.parametrize(("name", "cut"), [("repeated_vote", 79), ("ignored_request", 112)])
+def test_a_missing_line_beside_an_older_message_leads_to_no_violation(
+    judge: Judge, name: str, cut: int
 ) -> None:
     lines = lines_of(TRACES / f"{name}.ndjson.gz")
-    assert judge(lines[:cut] + lines[cut + 1 :]).verdict == verdict
-
-
-def test_the_explanation_names_the_unrecorded_votes_that_it_assumes(judge: Judge) -> None:
-    result = judge(printed("0 candidate term=2; 1 start; 2 leader term=2"), servers=3)
-    assert result.explanation == ("server 2 can have won term 2 with unrecorded votes from {1}",)
-
-
-def test_a_violation_is_reported_at_the_line_that_proves_it_even_much_later(judge: Judge) -> None:
-    idle = "2 commit index=0; " * 3100
-    lines = printed(f"0 candidate term=2; 2 leader term=2; {idle}1 candidate term=2")
-    result = judge([*lines, *printed("1 follower term=1")], servers=3)
-    assert (result.rule, result.line) == ("leader_has_quorum", len(lines))
-
-
-def test_the_verdict_is_unknown_if_the_search_reaches_its_step_limit(
-    judge: Judge, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(StepLimit, "BASE", 0)
-    assert judge(printed("0 leader term=2"), servers=3).verdict == "unknown"
+    assert judge(lines).verdict == "valid"
+    assert judge(lines[:cut] + lines[cut + 1 :]).verdict == "unknown"
 
 
 def test_a_node_that_ignores_a_snapshots_members_is_caught_when_it_runs_for_election(
@@ -160,13 +166,12 @@ def test_a_node_that_ignores_a_snapshots_members_is_caught_when_it_runs_for_elec
     assert judge(lines).rule == "only_voters_run"
 
 
-def test_mixed_clusters_and_missing_members_are_pointed_out(judge: Judge) -> None:
+def test_mixed_clusters_are_pointed_out(judge: Judge) -> None:
     lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
     for second in (lines, [re.sub(r'"([1-5])"', r'"1\1"', line) for line in lines]):
         result = judge(lines + second)
         assert result.verdict == "unknown"
         assert "a second cluster seems to begin" in result.sentence
-    assert "{4} have no lines" in judge([x for x in lines if '"nid":"4"' not in x]).assumption
     with pytest.raises(ValueError, match="a second trace begins"):
         judge(2 * list(el.Cluster(el.Raft(3), seed=1).trace.file_lines()))
 
@@ -179,7 +184,7 @@ def test_the_docs_list_every_conformance_rule() -> None:
 def test_forgetting_a_vote_is_a_violation_only_if_the_vote_is_delivered(judge: Judge) -> None:
     lines = lines_of(EXAMPLE)
     queued, arrival, restart = lines[:106], lines[106], lines[114:117]
-    assert judge([*queued, *restart], missing="nothing").verdict == "valid"
+    assert judge([*queued, *restart], complete=True).verdict == "valid"
     late = judge([*queued, *restart, arrival])
     assert (late.rule, late.line) == ("one_vote_per_term", 110)
 
@@ -199,7 +204,7 @@ def test_forgetting_a_vote_is_a_violation_only_if_the_vote_is_delivered(judge: J
 def test_a_wrong_field_is_refused(judge: Judge, marks: str, old: str, new: str, rule: str) -> None:
     lines = lines_of(TRACES / "allowed_11.ndjson.gz")
     event = next(i for i, line in enumerate(lines) if all(x in line for x in marks.split()))
-    result = judge([*lines[:event], re.sub(old, new, lines[event])], missing="nothing")
+    result = judge([*lines[:event], re.sub(old, new, lines[event])], complete=True)
     assert (result.rule, result.event) == (rule, event)
 
 
@@ -208,85 +213,21 @@ def test_a_run_with_a_lost_disk_is_valid_but_one_with_an_edited_state_is_unknown
     cluster.run(until=100)
     cluster.crash(1, restart_after_ms=10, lose_disk=True)
     cluster.run(until=1000)
-    assert el.conform(cluster.trace, el.RaftLog).verdict == "valid"
+    assert el.conform(cluster.trace).verdict == "valid"
     cluster.set_state(2, current_term=1)
     assert el.conform(cluster.trace).verdict == "unknown"
-
-
-@pytest.mark.parametrize(
-    ("events", "expected"),
-    [
-        ("0 grant term=7 to=1; 0 grant term=7 to=S1", "valid"),
-        ("1 grant term=7 to=0; 1 grant term=7 to=2", "one_vote_per_term"),
-        ("0 grant term=7 to=1; 0 start term=0; 0 grant term=7 to=2", "valid"),
-        ("0 Saved State T:7 VF:1; 0 start; 0 grant term=7 to=2", "one_vote_per_term"),
-        ("1 granted term=7 from=0; 0 start; 0 grant term=7 to=2", "one_vote_per_term"),
-        ("0 follower term=7; 0 follower term=6", "term_never_decreases"),
-        ("0 follower term=7; 0 became follower at T0; 0 follower term=7", "valid"),
-        ("0 voted for S1 in term 7.; 0 converts to candidate at T7!", "one_vote_per_term"),
-        ("0 leader term=7; 1 leader term=6", "valid"),
-        ("0 leader term=7; 1 leader term=7", "one_leader_per_epoch"),
-        ("0 candidate term=7; 1 candidate term=7; 2 leader term=7", "leader_has_quorum"),
-        ("0 accept term=7 from=1 leader_term=6", "stale_term_rejected"),
-        ("0 commit index=3; 0 commit index=2", "commit_never_decreases"),
-        ("0 commit index=3; 0 start; 0 commit index=2", "valid"),
-        ("0 apply index=3 value=a; 1 apply index=3 value=b", "state_machine_safety"),
-        ("0 leader term=1; 0 commit term=1 index=3; 1 leader term=2 last_index=2",
-         "leader_completeness"),
-        ("0 candidate term=3 last_term=1 last_index=9; 1 grant term=3 to=0 last_term=2 "
-         "last_index=2", "vote_for_up_to_date_log"),
-        # Server 0 must have run for election, so it cannot supply the missing vote.
-        ("1 grant term=2 to=0; 2 leader term=2", "leader_has_quorum"),
-        # Server 1 can vote after its line, unless that line already follows the election.
-        ("0 candidate term=2; 2 leader term=2; 1 follower term=2 vote=-1", "valid"),
-        ("0 candidate term=2; 1 accept term=2 vote=-1 from=2 leader_term=2", "leader_has_quorum"),
-        ("0 candidate term=2; 1 follower term=1 last_term=1 last_index=5; "
-         "2 candidate term=2 last_term=1 last_index=4; 2 leader term=2", "leader_has_quorum"),
-        # Here an unrecorded leader of term 3 can have overwritten the entry of server 1.
-        ("0 candidate term=4; 1 follower term=2 last_term=2 last_index=1; "
-         "2 candidate term=4 last_term=1 last_index=4; 2 leader term=4", "valid"),
-        ("0 candidate term=2; 1 candidate term=2; 2 candidate term=2; "
-         "0 follower term=3 last_term=2 last_index=1", "leader_has_quorum"),
-        ("0 follower term=2 vote=-1; 0 leader term=2", "leader_has_quorum"),
-        ("0 commit term=2 index=5; 1 follower term=2 last_index=4; 2 follower term=3 last_index=4",
-         "valid"),
-        ("0 commit term=2 index=5; 1 follower term=3 last_index=4; 2 follower term=3 last_index=4",
-         "commit_has_quorum"),
-        ("0 commit term=2 index=1; 0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; "
-         "0 commit term=3 index=1; 0 commit term=3 index=5", "commit_in_own_term"),
-        ("0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; "
-         "1 follower term=4 last_term=3 last_index=5", "log_matching"),
-        ("0 commit term=3 index=2 last_term=3 last_index=2; "
-         "1 candidate term=4 last_term=2 last_index=9; 1 leader term=4", "leader_completeness"),
-        ("0 Not granting vote to S1 at T7; 0 Leader, checking heartbeats", "unknown"),
-    ],
-)  # fmt: skip
-def test_printed_lines_get_the_expected_verdict(judge: Judge, events: str, expected: str) -> None:
-    # Without a leader, the verdict could not be valid.
-    lines = printed(f"{events}; 0 leader term=99" if expected == "valid" else events)
-    result = judge(lines, servers=3, missing="events")
-    assert (result.rule or result.verdict) == expected
-    assert result.line == (len(lines) if result.rule else None)
-
-
-def test_an_unrecorded_restart_or_a_new_test_explains_a_second_vote(judge: Judge) -> None:
-    first, *second = printed("0 grant term=7 to=1; 0 grant term=7 to=2; 2 leader term=7")
-    assert judge([first, *second], missing="restarts").verdict == "valid"
-    assert judge([first, "Test (3A): initial election ...", *second]).verdict == "valid"
 
 
 @pytest.mark.parametrize(
     ("line", "options", "message"),
     [
         ("", {}, "the file is empty"),
-        ("GET /index.html", {}, "no line matches the pattern"),
-        ('{"level":"info"}', {}, "-tags=with_tla"),
+        ("008258 VOTE S1 grant term=7 to=2", {}, "electionlab test-raft"),
+        ("[INFO]  raft: election won: term=2 tally=2", {}, "electionlab test-raft"),
+        ('{"level":"trace","event":{"term":7}}', {}, "-tags=with_tla.*electionlab test-raft"),
         ('{"tag":"trace","event":[]}', {}, "line 1: must have an object 'event'"),
         ('{"tag":"trace","event":{"name":"Ready","nid":"1","conf":[["0"],[]]}}', {}, "voter '0'"),
-        ("1 VOTE S1 leader term=x", {}, "line 1: term='x': must be a whole number"),
-        ("1 VOTE S1 grant term=1 to=2", {"servers": 1}, "servers=1: must be at least the 2"),
-        ("x", {"protocol": "zab"}, "protocol='zab': must be 'raft'"),
-        ("x", {"missing": "all"}, "missing='all'.*nothing"),
+        ("x", {"complete": "yes"}, "complete='yes'"),
         (next(el.Cluster(el.Bully(3), seed=1).trace.file_lines()), {}, "a trace of 'bully'"),
     ],
     ids=lambda value: str(value)[:20],
@@ -298,25 +239,9 @@ def test_bad_input_is_refused(
         judge([line], **options)
 
 
-@pytest.mark.parametrize(
-    ("pattern", "message"),
-    [("", "must have a rule"), ("line = (", "line 1"), ("line = x", "groups"), ("won = x", "won")],
-)
-def test_bad_patterns_are_refused(judge: Judge, tmp_path: Path, pattern: str, message: str) -> None:
-    (tmp_path / "p").write_text(pattern)
-    with pytest.raises(ValueError, match=message):
-        judge(["x"], pattern=tmp_path / "p")
-
-
-def test_dates_and_colours_around_a_line_are_ignored(judge: Judge) -> None:
-    lines = [f"2024/03/01 12:00:00 \x1b[32m000017 [LEAD] [S{n}] leader term=1\x1b[0m" for n in "12"]
-    assert judge(lines).rule == "one_leader_per_epoch"
-    assert judge([f"2024-03-01T12:00:00Z stdout F {x}" for x in lines_of(EXAMPLE)]).line == 117
-
-
-def test_a_refusal_that_a_restart_would_explain_says_so(judge: Judge) -> None:
-    lines = printed("0 start; 0 commit index=3; 0 commit index=1")
-    assert "--missing restarts" in judge(lines).assumption
+def test_dates_and_colours_before_a_line_are_ignored(judge: Judge) -> None:
+    result = judge([f"2024-03-01T12:00:00Z \x1b[32mstdout\x1b[0m F {x}" for x in lines_of(EXAMPLE)])
+    assert result.evidence[117].startswith("2024-03-01T12:00:00Z stdout F {")
 
 
 def test_the_command_reads_the_standard_input() -> None:
@@ -333,7 +258,7 @@ def test_the_command_prints_json() -> None:
 
 @pytest.mark.slow
 def test_the_plot_of_a_forgotten_vote_draws_only_the_votes_and_says_so() -> None:
-    ax = el.conform(EXAMPLE, "raft").plot()
+    ax = el.conform(EXAMPLE).plot()
     texts = [text.get_text() for text in ax.texts]
     assert {"line 105\nsends VoteReply", "line 117\nrestarts"} <= set(texts)
     assert "messages drawn: only VoteReply, VoteRequest" in texts
@@ -346,8 +271,8 @@ def test_the_plot_of_a_forgotten_vote_draws_only_the_votes_and_says_so() -> None
 
 def test_hostile_text_is_escaped_everywhere(tmp_path: Path) -> None:
     log, page, picture = (tmp_path / name for name in ("log", "page.html", "picture.svg"))
-    name = "</script><evil>\x1b[2J$\\x$"
-    log.write_text("\n".join(printed(f"1 grant term=1 to=2; 1 grant term=1 to={name}")))
+    hostile, name = "</script><evil>\x1b[2J", json.dumps("</script><evil>$\\x$")
+    log.write_text("\n".join(hostile + line.replace('"5"', name) for line in lines_of(EXAMPLE)))
     done = CliRunner().invoke(app, ["conform", str(log), f"--html={page}", f"--plot={picture}"])
     assert "one_vote_per_term" in done.stdout
     assert "\\x1b" in done.stdout

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import json
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -11,6 +12,7 @@ from electionlab._util.untrusted import MAX_TEXT, check_nesting, shown
 from electionlab.tools.conform.record import (
     FROM_LEADER,
     NOBODY,
+    Gap,
     Message,
     RaftEvent,
     Record,
@@ -43,23 +45,30 @@ _CAUSES = {
 #: A single wrong trace line can make the reader report up to this many gaps. If the reader finds
 #: more gaps, it assumes that any event may be missing from the trace, even a restart.
 _FEW_GAPS = 2
+#: A part of every trace line. The tag alone would not do, because a damaged line may have lost it.
+_TRACE_MARK = re.compile(rb'"trace"|"event": ?\{')
 
 
 def read(lines: Iterable[bytes]) -> Record:
     """Reads an etcd state trace from the JSON lines whose "tag" field is "trace".
 
     Raises:
-        ValueError: A field has the wrong type, or there is no such line.
+        ValueError: A field has the wrong type.
     """
-    reader, unread = _Reader(), Unread()
+    reader, unread, cut_line = _Reader(), Unread(), 0
 
     def skip(line: int, text: bytes, reason: str) -> None:
         if not text.isspace():
             unread.add(line, text[:1000].decode(errors="replace").strip(), reason)
 
     for line, text in enumerate(lines, start=1):
-        if b'"trace"' not in text or len(text) > MAX_TEXT:
-            skip(line, text, "is too long" if len(text) > MAX_TEXT else "is not tagged 'trace'")
+        may_be_cut = text.startswith(b"{") and not text.endswith(b"\n")
+        if not (may_be_cut or _TRACE_MARK.search(text)):
+            skip(line, text, "is not tagged 'trace'")
+            continue
+        if len(text) > MAX_TEXT:
+            reader.gaps.append(Gap(line, "is too long"))
+            skip(line, text, "is too long")
             continue
         # Skip any text that a log collector or "go test" has put in front of the JSON.
         start = max(0, text.find(b"{"))
@@ -67,10 +76,11 @@ def read(lines: Iterable[bytes]) -> Record:
             check_nesting(text[start:])
             row = json.loads(text[start:].decode(errors="replace"))
         except ValueError:
-            # Report the line as damaged only if it ends with a newline. Otherwise it is the file's
-            # last line, which was cut short when the process died.
+            # A line without a newline is the last one, so no later event can depend on it.
             if text.endswith(b"\n"):
-                reader.gaps.append((line, "is damaged"))
+                reader.gaps.append(Gap(line, "is damaged"))
+            else:
+                cut_line = line
             skip(line, text, "is damaged")
             continue
         if isinstance(row, dict) and row.get("tag") == "trace":
@@ -85,17 +95,10 @@ def read(lines: Iterable[bytes]) -> Record:
                 ) from None
         else:
             skip(line, text, "is not tagged 'trace'")
-    if not reader.events:
-        raise ValueError(
-            'no line has "tag":"trace" and an "event"; build go.etcd.io/raft/v3 with '
-            "-tags=with_tla and set Config.TraceLogger, or describe your lines with a pattern"
-        )
     servers = in_order(set(reader.names.values()))
     record = Record("etcd", reader.events, servers, replayable=reader.replayable, unread=unread)
-    if len(reader.gaps) > _FEW_GAPS or reader.may_hide_restart or not reader.replayable:
-        record.missing = "restarts"
-    elif reader.gaps:
-        record.missing = "events"
+    record.may_lack_restart = len(reader.gaps) > _FEW_GAPS or reader.may_hide_restart
+    record.cut_line = cut_line
     record.gap = min(reader.gaps, default=None)
     if line := _second_cluster(reader.events):
         advice = "so give each cluster a file of its own"
@@ -136,7 +139,7 @@ class _Reader:
     def __init__(self) -> None:
         self.events: list[RaftEvent] = []
         self.names = {"0": NOBODY}
-        self.gaps: list[tuple[int, str]] = []
+        self.gaps: list[Gap] = []
         self.replayable, self.may_hide_restart = True, False
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
@@ -194,14 +197,14 @@ class _Reader:
                 self._last_name.get(e.server) not in causes
                 and self._in_flight[kind, e.server, e.term]
             ):
-                self.gaps.append((line, "reacts to an answer that no line receives"))
+                self.gaps.append(Gap(line, "reacts to an answer that no line receives"))
         self._last_name[e.server] = name
         self._highest_commit = max(self._highest_commit, e.commit or 0)
         self.events.append(e)
 
     def _lacks_field(self, e: RaftEvent) -> None:
         self.replayable = False
-        self.gaps.append((e.line, "lacks a field"))
+        self.gaps.append(Gap(e.line, "lacks a field"))
 
     def _message(self, e: RaftEvent, sends: bool, msg: dict[str, Any]) -> None:
         kind, term = _KINDS.get(msg.get("type", "")), number(msg, "term")
@@ -252,16 +255,16 @@ class _Reader:
         """
         if e.kind == "receive":
             if m not in self._sent:
-                self.gaps.append((e.line, "receives a message that no earlier line sends"))
+                self.gaps.append(Gap(e.line, "receives a message that no earlier line sends"))
             if self._unanswered.pop(e.server, (m, False))[1]:
-                self.gaps.append((e.line, "follows a request that has no answer"))
+                self.gaps.append(Gap(e.line, "follows a request that has no answer"))
             if not m.kind.endswith("Reply"):
                 is_current = m.term >= (e.term or 0) and e.role != "leader"
                 self._unanswered[e.server] = m, m.kind in FROM_LEADER and is_current
         elif m.kind.endswith("Reply") and m.receiver != e.server:
             request, _ = self._unanswered.pop(e.server, (None, False))
             if request is None or not self._answers(m, request):
-                self.gaps.append((e.line, "answers a request that no line receives"))
+                self.gaps.append(Gap(e.line, "answers a request that no line receives"))
         elif not m.kind.endswith("Reply"):
             self._requests.add((m.kind == "VoteRequest", m.sender, m.receiver, m.term))
         self._sent.add(m)
@@ -298,12 +301,12 @@ class _Reader:
             if name == "BecomeFollower":
                 e.kind = "restart"
             else:
-                self.gaps.append((e.line, "follows an unfinished start"))
+                self.gaps.append(Gap(e.line, "follows an unfinished start"))
         elif before is None:
             if e.role != "follower":
-                self.gaps.append((e.line, "begins in the middle of a run"))
+                self.gaps.append(Gap(e.line, "begins in the middle of a run"))
         elif change := self._unannounced(before, e, name, role):
-            self.gaps.append((e.line, f"shows {change} that no event announced"))
+            self.gaps.append(Gap(e.line, f"shows {change} that no event announced"))
             lost = e.role != before.role or e.voters != before.voters
             self.may_hide_restart |= lost and e.role == "follower"
 

@@ -1,7 +1,7 @@
 """Reads the Raft events from an electionlab trace file, without simulating the run again.
 
-The file's checksum is ignored, because this reader accepts files with missing rows or fields. The
-file's header supplies the initial state.
+The file's checksum is ignored, because the events are judged as they stand, even if somebody has
+edited them. The file's header supplies the initial state.
 """
 
 from __future__ import annotations
@@ -15,7 +15,16 @@ from electionlab._util.labels import checked_label, ranked, read_nodes
 from electionlab._util.untrusted import check_nesting
 from electionlab._util.validation import whole_number
 from electionlab.protocols.catalog import make_protocol
-from electionlab.tools.conform.record import NOBODY, Disk, Log, Message, RaftEvent, Record, number
+from electionlab.tools.conform.record import (
+    NOBODY,
+    Disk,
+    Gap,
+    Log,
+    Message,
+    RaftEvent,
+    Record,
+    number,
+)
 from electionlab.tools.conform.rules import RULES
 from electionlab.traces.trace import VERSION
 
@@ -48,7 +57,6 @@ _NOTES = {
     "answers_read_unchecked": ("read", "term"),
     "returns_state": ("answer", "index"),
 }
-_CHANGE = re.compile("AddVoter|AddLearner|RemoveMember|ChangeVoters")
 _ROLES = ("follower", "candidate", "leader")
 _MAX_NODES = 10_240
 
@@ -59,7 +67,7 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     Raises:
         ValueError: The trace is of another protocol, or a field has the wrong type.
     """
-    line, rows = 1, 0
+    line, rows, first_damaged = 1, 0, 0
     try:
         reader = _Reader(header)
         for line, text in enumerate(lines, start=2):
@@ -71,6 +79,7 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
                 # header, so the code below marks the recorded run as incomplete.
                 if damaged := text[:1000].decode(errors="replace").strip():
                     reader.record.unread.add(line, damaged, "is damaged")
+                    first_damaged = first_damaged or line
                 continue
             if "format" in row:
                 raise ValueError("a second trace begins here; each run needs a file of its own")
@@ -83,24 +92,23 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
         raise ValueError(f"line {line}: does not follow the schema of a trace") from None
     record = reader.record
     if rows != header.get("rows"):
-        record.gap = 1, f"announces more or fewer rows than the {rows:,} in the file"
-    if record.gap:
-        record.missing = "restarts"
-        if '"action": "duplicate"' in json.dumps(header):
-            # Ignore all send events, because they are unreliable in this run. The network
-            # duplicates messages, and some trace rows are missing. If the row for the original send
-            # is missing, a duplicate looks like a new message.
-            for e in record.events:
-                if e.kind == "send":
-                    e.kind, e.message = "state", None
+        signs = [record.gap] if record.gap else []
+        if first_damaged:
+            signs.append(Gap(first_damaged, "is damaged"))
+        counted = Gap(1, f"announces more or fewer rows than the {rows:,} in the file")
+        record.replayable, record.gap = False, min(signs, default=counted)
     return record
+
+
+def _protocol_name(header: dict[str, Any]) -> str:
+    return str(header["protocol"]["name"].removesuffix("_with_workload"))
 
 
 def _initial_record(header: dict[str, Any]) -> Record:
     """Builds a `Record` that has the initial state from the trace's header, but no events yet."""
     if header.get("version") != VERSION:
         raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
-    name = header["protocol"]["name"].removesuffix("_with_workload")
+    name = _protocol_name(header)
     count = whole_number("nodes", header["protocol"]["nodes"], 1, _MAX_NODES)
     config = header.get("config", {})
     nodes = read_nodes(config.get("labels") or count, _MAX_NODES)
@@ -109,7 +117,7 @@ def _initial_record(header: dict[str, Any]) -> Record:
         raise ValueError(f"nodes={count}: must be the number of labels, {len(record.servers)}")
     observed = header.get("observed")
     if observed and name in ("etcd", "hashicorp", "raft") and not observed["services"]:
-        record.replayable, record.gap = False, (1, "says that the run was observed from outside")
+        record.replayable, record.gap = False, Gap(1, "says that the run was observed from outside")
         return record
     if name not in ("raft", "raft_log"):
         raise ValueError(f"this is a trace of {name!r}; it must be one of 'raft' or 'raft_log'")
@@ -121,7 +129,7 @@ def _initial_record(header: dict[str, Any]) -> Record:
     learners = {record.servers[node - 1] for node in options["non_voters"]}
     members = [record.servers[node - 1] for node in options.get("voters", ())] or record.servers
     voters = [server for server in members if server not in learners]
-    record.voters, record.fixed = (tuple(voters), ()), name == "raft"
+    record.voters = tuple(voters), ()
     if "unsafe" not in options["quorum"]:
         record.quorum = options["quorum"]
     highest = max((terms[-1] for terms in options["logs"] if terms), default=0)
@@ -135,7 +143,7 @@ def _initial_record(header: dict[str, Any]) -> Record:
         if checked_label("initial_leader", leader) not in protocol.labels:
             raise ValueError(f"initial_leader={leader!r}: must be one of the nodes")
         record.leader = str(leader)
-        record.commit = int(not record.fixed and not options["logs"])
+        record.commit = int(name == "raft_log" and not options["logs"])
         term = 1 + max(disk.term for disk in record.disks.values())
         for server in {*voters, *learners}:
             log = Log().extended(1, term) if record.commit else record.disks[server].log
@@ -151,9 +159,7 @@ class _Reader:
         if re.search(r'"action": "(set_state|send)"', setup):
             self.record.doubt = 1, "states or messages in this run were made by hand"
         # The protocol named "raft" implements only elections, so its servers' logs never change.
-        self._static_logs = self.record.fixed
-        if self.record.voters and "journal" in header:
-            self.record.fixed |= not _CHANGE.search(setup)
+        self._static_logs = bool(self.record.disks) and _protocol_name(header) == "raft"
         #: For each server, the trace row of the latest message delivered to it. That row shows the
         #: server's state after it handled the message.
         self._delivered: dict[str, dict[str, Any]] = {}
@@ -172,7 +178,7 @@ class _Reader:
         self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
     def _gap(self, line: int, what: str = "lacks a field") -> None:
-        self.record.gap = self.record.gap or (line, what)
+        self.record.gap = self.record.gap or Gap(line, what)
         self.record.replayable &= what != "lacks a field"
 
     def _server(self, fields: dict[str, Any], name: str) -> str:

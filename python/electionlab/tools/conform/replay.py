@@ -12,7 +12,6 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from electionlab.tools.conform import rules, spec
-from electionlab.tools.conform.complete.storage import Queued, Storage
 from electionlab.tools.conform.record import (
     FROM_LEADER,
     NOBODY,
@@ -24,6 +23,7 @@ from electionlab.tools.conform.record import (
     Voters,
 )
 from electionlab.tools.conform.rules import BrokenRuleError, at, listed, no_quorum
+from electionlab.tools.conform.storage import Queued, Storage
 
 
 class Request(NamedTuple):
