@@ -111,7 +111,8 @@ class Time:
     def __str__(self) -> str:
         if self.median == self.p99:
             return duration(self.median)
-        return f"{'an assumed ' * self.guessed}{duration(self.median)} (p99 {duration(self.p99)})"
+        text = f"{duration(self.median)} (p99 {duration(self.p99)})"
+        return f"an assumed {text}" if self.guessed else text
 
 
 @dataclasses.dataclass(frozen=True)
@@ -166,7 +167,7 @@ class Conditions:
         """
         links: dict[Any, Link] = {
             ends: Link(
-                one_way_delay_ms=_one_way(trip, calm, heavy),
+                one_way_delay_ms=_one_way_delay(trip, calm, heavy),
                 loss_probability=0 if calm else self.loss,
                 retransmission_timeout_ms=RETRANSMISSION_MS + trip.median,
             )
@@ -175,7 +176,7 @@ class Conditions:
         return Network(**vars(links[1, 2])) if self.leaders == [1] else Network(links=links)
 
 
-def _one_way(trip: Time, calm: bool, heavy: bool) -> Any:
+def _one_way_delay(trip: Time, calm: bool, heavy: bool) -> Any:
     half = trip.median / 2
     if calm or not half or trip.delay.spec["kind"] == "constant":
         return 0.95 * half, 1.05 * half
@@ -194,7 +195,7 @@ def place_members(
 
     Returns the number of members, the round-trip times, and a sentence that describes both.
     """
-    between = _between_regions(given, spread)
+    between = _round_trips_between_regions(given, spread)
     names = list(dict.fromkeys(name for pair in between for name in pair))
     if regions is None:
         count = max(3, len(names)) if members is None else members
@@ -231,7 +232,7 @@ def place_members(
     return count, trips, f"Members: {places}. Round trips: {', '.join(times)}."
 
 
-def _between_regions(given: Any, spread: float) -> dict[tuple[str, str], Time]:
+def _round_trips_between_regions(given: Any, spread: float) -> dict[tuple[str, str], Time]:
     if isinstance(given, np.ndarray):
         given = given.tolist()
     if isinstance(given, list):

@@ -33,7 +33,7 @@ HOURS_PER_MONTH = 30 * 24
 _CLASS_RATIO = 1.07
 #: If the estimator for the network does not converge, its result may be too low by this factor.
 #: This is a margin that we chose.
-_MARGIN = 100
+_UNCONVERGED_MARGIN = 100
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,7 +48,7 @@ class Rate:
     heavy: float
 
 
-def _mean(values: Array) -> Estimate:
+def _estimate_mean(values: Array) -> Estimate:
     """Returns the mean of non-negative values, with a 95% interval by the normal approximation."""
     mean, half = float(values.mean()), 1.96 * float(values.std(ddof=1)) / math.sqrt(values.size)
     return Estimate(mean, max(0.0, mean - half), mean + half, values.size, 0)
@@ -62,10 +62,10 @@ class Costs:
     ) -> None:
         self.family, self.model, self.conditions = family, model, conditions
         self.trials, self.seed = trials, seed
-        self._network, self._calm = conditions.network(), conditions.network(calm=True)
+        self._network, self._calm_network = conditions.network(), conditions.network(calm=True)
         self._slowest_ms = conditions.slowest_ms
 
-    def _run(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
+    def _run_trials(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
         """Runs a simulation experiment ``trials`` times, and returns each measured quantity.
 
         The runs are split evenly among the members that may be the initial leader. Every call uses
@@ -117,7 +117,7 @@ class Costs:
         if self.conditions.members == 1:
             # A restarted replica has a new identity, so it waits for the lease as a standby does.
             protocol = make_protocol("kubernetes_lease", 2, protocol.options)
-        runs = self._run(crash, self.trials, protocol=protocol, faults=load, machine=machine)
+        runs = self._run_trials(crash, self.trials, protocol=protocol, faults=load, machine=machine)
         return np.asarray(runs["elected_ms"][runs["measured"] > 0])
 
     # --- without faults ---------------------------------------------------------------------------
@@ -135,11 +135,11 @@ class Costs:
         watch = experiments.schedule(
             [(start, actions.heal())], measure_from=0, until="horizon", horizon_ms=span_ms
         )
-        runs = self._run(watch, trials, **changes)
+        runs = self._run_trials(watch, trials, **changes)
         changed = runs["leaderships"]
         sent = runs["messages"] * self.model.message_share
-        messages = _mean(sent * (60_000 / span_ms))
-        return messages, _mean(changed * (MONTH_MS / span_ms))
+        messages = _estimate_mean(sent * (60_000 / span_ms))
+        return messages, _estimate_mean(changed * (MONTH_MS / span_ms))
 
     def lease_writes(self) -> Estimate:
         """Estimates how many times per minute the leader writes to its Kubernetes lease.
@@ -185,9 +185,9 @@ class Costs:
                 relative_error=0.15,
                 max_trials=max(4000, 3 * self.trials),
                 seed=self.seed,
-                negligible=NEGLIGIBLE / _MARGIN,
+                negligible=NEGLIGIBLE / _UNCONVERGED_MARGIN,
             )
-            high = min(rate.high, _MARGIN * rate.value)
+            high = min(rate.high, _UNCONVERGED_MARGIN * rate.value)
             total += len(leaders) * np.array([rate.value, rate.low, high])
             trials += rate.trials
         value, low, high = (total / len(self.conditions.leaders)).tolist()
@@ -215,7 +215,9 @@ class Costs:
         @functools.cache
         def simulate(k: int) -> Array:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
-            return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
+            return self._stalls_depose_leader(
+                stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO))
+            )
 
         # Use bisection to find the shortest stall that deposes the leader in every run. Longer
         # stalls will depose it too, so they need no simulation.
@@ -228,7 +230,9 @@ class Costs:
             # No stall of this length deposed the leader, so treat all shorter stalls as harmless
             # too.
             if not lost.any():
-                borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
+                borderline = self._stalls_depose_leader(
+                    stalls, float(edges[k] * _CLASS_RATIO**1.5)
+                ).any()
                 if borderline:
                     # No run deposed the leader, but the true probability may still be above zero.
                     # If an event never occurs in n runs, its probability is below 3/n with 95%
@@ -238,15 +242,15 @@ class Costs:
         if not outcomes:
             return Rate(Estimate(0.0, 0.0, 0.0, 0, 0), 0.0)
         rates = np.sum(outcomes, axis=0)
-        mean = _mean(rates)
-        average = _with_lasting_timeouts if self.family == "etcd" else np.mean
+        mean = _estimate_mean(rates)
+        average = _changes_with_lasting_timeouts if self.family == "etcd" else np.mean
         value = min(mean.value, float(average(rates)))
         low = mean.low * (value / mean.value) if value else 0.0
         high = min(mean.high + unseen, per_month)  # A stall deposes the leader at most once.
         lognormal = dataclasses.replace(mean, value=value, low=low, high=high)
         return Rate(lognormal, float(average(np.sum(heavy, axis=0))))
 
-    def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
+    def _stalls_depose_leader(self, stalls: Stalls, length_ms: float) -> Array:
         """Simulates one stall per run, and returns for each run whether the leader was deposed."""
         model, trials = self.model, max(30, self.trials // 10)
         first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
@@ -262,7 +266,7 @@ class Costs:
         else:
             # The API server's outage should begin at a random point between two lease renewals. The
             # outage starts at a fixed time, so randomise the time of the preceding renewal instead.
-            begin, end = self._outage(stalls)
+            begin, end = self._outage_actions(stalls)
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
             moments += [(last + length_ms, action) for action in end]
@@ -270,7 +274,7 @@ class Costs:
         stall = experiments.schedule(
             [*moments, (over, actions.heal())], measure_from=0, until="elected", horizon_ms=over
         )
-        runs = self._run(stall, trials, network=self._calm)
+        runs = self._run_trials(stall, trials, network=self._calm_network)
         if self.family == "etcd":
             return np.asarray((runs["epochs_with_candidates"] > 0) | (runs["censored"] > 0))
         # The simulator counts a new leadership when a paused leader resumes. The leader has not
@@ -278,7 +282,7 @@ class Costs:
         resumed = int(stalls.kind == "pause")
         return np.asarray((runs["leaderships"] > resumed) | (runs["censored"] > 0))
 
-    def _outage(self, stalls: Stalls) -> tuple[list[Any], list[Any]]:
+    def _outage_actions(self, stalls: Stalls) -> tuple[list[Any], list[Any]]:
         """Returns the simulator actions that begin and end a Kubernetes API server outage."""
         server = self.conditions.members + 1
         electors = list(range(1, server))
@@ -304,7 +308,7 @@ class Costs:
         return begin, end
 
 
-def _with_lasting_timeouts(rates: Array) -> float:
+def _changes_with_lasting_timeouts(rates: Array) -> float:
     """Returns the mean number of etcd leader changes per month.
 
     Each term is weighted by its duration.

@@ -21,7 +21,7 @@ from electionlab.tools.advise.systems import SYSTEMS
 if TYPE_CHECKING:
     from electionlab.tools.advise.result import Advice
 
-_CHOSEN, _FLOOR = "#0072B2", NEGLIGIBLE / 2
+_CHOSEN_COLOUR, _LOWEST_RATE = "#0072B2", NEGLIGIBLE / 2
 
 
 @sizes.sized
@@ -41,7 +41,7 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
     ax.set_axis_off()
     left, right = ax.inset_axes((0, 0, 0.47, 1)), ax.inset_axes((0.53, 0, 0.47, 1))
     for y, row in enumerate(rows):
-        colour = _CHOSEN if row is best else style.GREY
+        colour = _CHOSEN_COLOUR if row is best else style.GREY
         median, p99 = row.failover_median_ms.value, row.failover_p99_ms.value
         widths = [ms / 1000 if math.isfinite(ms) else math.nan for ms in (p99, median)]
         left.barh(y, widths, 0.55, color=[style.LIGHT, colour])
@@ -52,9 +52,13 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
         else:
             style.write(left, 0, y, " may elect no leader", va="center")
         changes = row.needless_per_month
-        right.hlines(y, max(changes.low, _FLOOR), max(changes.high, _FLOOR), color=colour)
-        right.plot(max(row.needless_with_heavy_tails, _FLOOR), y, "D", color=colour, mfc="white")
-        right.plot(max(changes.value, _FLOOR), y, "o", color=colour)
+        right.hlines(
+            y, max(changes.low, _LOWEST_RATE), max(changes.high, _LOWEST_RATE), color=colour
+        )
+        right.plot(
+            max(row.needless_with_heavy_tails, _LOWEST_RATE), y, "D", color=colour, mfc="white"
+        )
+        right.plot(max(changes.value, _LOWEST_RATE), y, "o", color=colour)
     for panel in (left, right):
         panel.set_ylim(len(rows) - 0.5, -0.5)
         panel.spines[["top", "right"]].set_visible(False)
@@ -79,8 +83,8 @@ def _finish_rates(ax: Axes, panel: Axes, tolerated: float) -> None:
     """Labels the panel of needless leader changes, and adds one legend for both panels."""
     limit = panel.axvline(tolerated, color=style.VERMILLION, linestyle="--", linewidth=1)
     panel.set(xscale="log", yticks=[], xlabel="needless changes a month")
-    panel.set_xlim(_FLOOR / 2, max(3 * panel.dataLim.x1, 20 * tolerated))
-    panel.set_xticks([_FLOOR, *(x for x in (1, 1e2, 1e4, 1e6) if x < panel.get_xlim()[1])])
+    panel.set_xlim(_LOWEST_RATE / 2, max(3 * panel.dataLim.x1, 20 * tolerated))
+    panel.set_xticks([_LOWEST_RATE, *(x for x in (1, 1e2, 1e4, 1e6) if x < panel.get_xlim()[1])])
     panel.xaxis.set_major_formatter(FuncFormatter(lambda x, _: rate(x)))
     panel.minorticks_off()
 

@@ -15,15 +15,15 @@ from electionlab.tools.advise.conditions import MAX_MEMBERS
 from electionlab.tools.advise.observed import Observed
 
 MAX_BYTES = 20_000_000
-_FSYNC = "etcd_disk_wal_fsync_duration_seconds"
-_ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
-_CHANGES = "etcd_server_leader_changes_seen_total"
-_LAST_CONTACT = "raft_leader_lastContact"
+_FSYNC_METRIC = "etcd_disk_wal_fsync_duration_seconds"
+_ROUND_TRIP_METRIC = "etcd_network_peer_round_trip_time_seconds"
+_CHANGES_METRIC = "etcd_server_leader_changes_seen_total"
+_LAST_CONTACT_METRIC = "raft_leader_lastContact"
 _SAMPLE = re.compile(r"([\w:]{1,200})(?:\{(.{0,2000})\})?[ \t]+(\S+)", re.ASCII)
 _LABEL = re.compile(r'\b(\w{1,50})="([^"]{0,200})"')
 
 
-def _number(text: str) -> float:
+def _parse_number(text: str) -> float:
     try:
         return float(text)
     except ValueError:
@@ -44,7 +44,7 @@ class _Page:
         else:
             raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
         matches = (_SAMPLE.match(line) for line in text.split("\n"))
-        self._samples = [m.groups("") for m in matches if m and 0 <= _number(m[3]) < 1e13]
+        self._samples = [m.groups("") for m in matches if m and 0 <= _parse_number(m[3]) < 1e13]
         if not self._samples:
             raise ValueError(f"{self.name} has no samples in Prometheus' text format")
 
@@ -69,7 +69,7 @@ class _Page:
         counts = dict(self.series(f"{name}_count", label))
         if not sums or not counts:
             sums, counts, starts = collections.defaultdict(float), {}, dict[str, float]()
-            limits = [_number(limit) for limit, _ in self.series(f"{name}_bucket", "le")]
+            limits = [_parse_number(limit) for limit, _ in self.series(f"{name}_bucket", "le")]
             buckets = zip(limits, self.series(f"{name}_bucket", label), strict=True)
             for limit, (key, count) in sorted(each for each in buckets if each[0] > 0):
                 start, before = starts.get(key, 0), counts.get(key, 0)
@@ -109,7 +109,7 @@ def read_metrics(
         if family == "hashicorp":
             return Metrics(found, _read_hashicorp(pages, found))
         note = _read_etcd(pages, found, members)
-        return Metrics(found, note, _warnings(pages, given), _observed(pages))
+        return Metrics(found, note, _warnings(pages, given), _observed_changes(pages))
     except ValueError as error:
         raise ValueError(f"metrics: {shown(error)}") from None
 
@@ -120,15 +120,15 @@ def _read_hashicorp(pages: list[_Page], found: dict[str, Any]) -> str:
     worst: dict[float, float] = {}
     for page in pages:
         if page.series("etcd_server_id"):
-            raise ValueError(f"{page.name} comes from etcd, so it has no {_LAST_CONTACT}")
-        for quantile, ms in page.series(_LAST_CONTACT, "quantile"):
-            if 0 < (level := 100 * _number(quantile)) < 100:
+            raise ValueError(f"{page.name} comes from etcd, so it has no {_LAST_CONTACT_METRIC}")
+        for quantile, ms in page.series(_LAST_CONTACT_METRIC, "quantile"):
+            if 0 < (level := 100 * _parse_number(quantile)) < 100:
                 # The samples are rounded to whole milliseconds, so use at least 1 ms.
                 worst[level] = max(ms, worst.get(level, 1.0))
     if len(worst) < 2:
         raise ValueError(
-            f"no page has quantiles of {_LAST_CONTACT}; only the leader reports them, so include "
-            "its page"
+            f"no page has quantiles of {_LAST_CONTACT_METRIC}; only the leader reports them, "
+            "so include its page"
         )
     found["round_trip_ms"] = percentiles(worst)
     return (
@@ -144,7 +144,9 @@ def _read_etcd(pages: list[_Page], found: dict[str, Any], members: int | None) -
         try:
             found["fsync_ms"] = histogram(buckets)
         except ValueError:
-            raise ValueError(f"the buckets of {_FSYNC} are not a cumulative histogram") from None
+            raise ValueError(
+                f"the buckets of {_FSYNC_METRIC} are not a cumulative histogram"
+            ) from None
         notes.append(f"The metrics hold {buckets[math.inf]:,.0f} fsyncs, pooled over all pages.")
     if found["writes_per_second"] is None:
         found["writes_per_second"] = max(map(_fsyncs_per_second, pages)) or None
@@ -169,25 +171,25 @@ def _read_etcd(pages: list[_Page], found: dict[str, Any], members: int | None) -
 def _fsync_buckets(pages: list[_Page]) -> dict[float, float]:
     buckets: dict[float, float] = collections.defaultdict(float)
     for page in pages:
-        own = page.series(f"{_FSYNC}_bucket", "le")
+        own = page.series(f"{_FSYNC_METRIC}_bucket", "le")
         if not dict(own).get("+Inf"):
             raise ValueError(
-                f"{page.name} has no complete histogram {_FSYNC}; pass an etcd member's whole "
-                "page, or give the fsync times yourself"
+                f"{page.name} has no complete histogram {_FSYNC_METRIC}; "
+                "pass an etcd member's whole page, or give the fsync times yourself"
             )
         for limit, count in own:
-            buckets[1000 * _number(limit)] += count
+            buckets[1000 * _parse_number(limit)] += count
     return buckets
 
 
-def _fsyncs(page: _Page) -> float:
+def _fsync_count(page: _Page) -> float:
     # People often save only the buckets, so prefer the last of them to the histogram's count.
-    buckets = dict(page.series(f"{_FSYNC}_bucket", "le"))
-    return buckets.get("+Inf") or page.value(f"{_FSYNC}_count")
+    buckets = dict(page.series(f"{_FSYNC_METRIC}_bucket", "le"))
+    return buckets.get("+Inf") or page.value(f"{_FSYNC_METRIC}_count")
 
 
 def _fsyncs_per_second(page: _Page) -> float:
-    return _fsyncs(page) / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
+    return _fsync_count(page) / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
 
 
 def _uptime_s(page: _Page) -> float:
@@ -200,19 +202,21 @@ def _uptime_s(page: _Page) -> float:
     return start and page.value("go_memstats_last_gc_time_seconds") - start
 
 
-def _observed(pages: list[_Page]) -> Observed | None:
+def _observed_changes(pages: list[_Page]) -> Observed | None:
     """Returns the leader changes that the member with the longest uptime has seen."""
-    counting = [page for page in pages if page.value(_CHANGES) >= 1]
+    counting = [page for page in pages if page.value(_CHANGES_METRIC) >= 1]
     if not counting:
         return None
-    page = max(counting, key=lambda page: (round(_uptime_s(page) / 3600), page.value(_CHANGES)))
+    page = max(
+        counting, key=lambda page: (round(_uptime_s(page) / 3600), page.value(_CHANGES_METRIC))
+    )
     hours = _uptime_s(page) / 3600
     # Subtract one, because etcd also counts the first election as a leader change.
-    return Observed(page.value(_CHANGES) - 1, hours if hours > 0.1 else None)
+    return Observed(page.value(_CHANGES_METRIC) - 1, hours if hours > 0.1 else None)
 
 
 def _warnings(pages: list[_Page], given: dict[str, Any]) -> tuple[str, ...]:
-    fsyncs = sum(map(_fsyncs, pages))
+    fsyncs = sum(map(_fsync_count, pages))
     if given["fsync_ms"] is not None or fsyncs >= 10_000:
         return ()
     return (
@@ -226,7 +230,7 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
     known: dict[frozenset[str], float] = {}
     views = []
     for page in pages:
-        means = page.means(_ROUND_TRIP, "To")
+        means = page.means(_ROUND_TRIP_METRIC, "To")
         own = [name for name, _ in page.series("etcd_server_id", "server_id")]
         if len(own) > 1 or (not own and len(pages) > 1):
             raise ValueError(f"{page.name} must have one etcd_server_id; pass one page per member")
@@ -234,8 +238,8 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
         peers = means.keys() - {member}
         if not peers:
             raise ValueError(
-                f"{page.name} has no samples of {_ROUND_TRIP}; pass the page of a member that has "
-                "peers, or give the round trips yourself"
+                f"{page.name} has no samples of {_ROUND_TRIP_METRIC}; "
+                "pass the page of a member that has peers, or give the round trips yourself"
             )
         views.append((page.name, member, peers))
         for peer in peers:

@@ -19,7 +19,7 @@ from electionlab.tools.advise.systems import Renewals
 _PHASES = (np.arange(1000) + 0.5) / 1000
 
 
-def _exact(value: float) -> Estimate:
+def _exact_estimate(value: float) -> Estimate:
     return Estimate(value, value, value, 0, 0)
 
 
@@ -53,7 +53,7 @@ class RenewalCosts:
             return fails**attempts * MONTH_MS / model.interval_ms
 
         messages = 2 * model.requests * self.conditions.members * 60_000 / model.interval_ms
-        return _exact(messages), Rate(_exact(per_month(False)), per_month(True))
+        return _exact_estimate(messages), Rate(_exact_estimate(per_month(False)), per_month(True))
 
     def of_stalls(self, stalls: Stalls) -> Rate:
         """Returns how many stalls a month outlast the leader's last chance to renew."""
@@ -67,4 +67,4 @@ class RenewalCosts:
             stalls.per_hour * HOURS_PER_MONTH * stalls.length.above(survived_ms, heavy=tail).mean()
             for tail in (False, True)
         )
-        return Rate(_exact(float(lognormal)), float(heavy))
+        return Rate(_exact_estimate(float(lognormal)), float(heavy))

@@ -36,7 +36,7 @@ _COMPARISONS = {
 }
 
 
-def _seconds(ms: float) -> str:
+def _cell_in_seconds(ms: float) -> str:
     return f"{ms / 1000:.{2 if ms < 9995 else 1}f}" if math.isfinite(ms) else "never"
 
 
@@ -44,7 +44,7 @@ def _fill(text: str, indent: str = "") -> str:
     return textwrap.fill(text, 96, subsequent_indent=indent)
 
 
-def _cell(estimate: Estimate, show: Callable[[float], str]) -> str:
+def _format_cell(estimate: Estimate, show: Callable[[float], str]) -> str:
     value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
     if math.isfinite(estimate.value) and not math.isfinite(estimate.high - estimate.low):
         ends = ("?" if math.isinf(end) else show(end) for end in (estimate.low, estimate.high))
@@ -87,7 +87,7 @@ class Row:
     objection: str
 
 
-def _fastest(rows: list[Row]) -> Row | None:
+def _fastest_row(rows: list[Row]) -> Row | None:
     """Returns the settings with the fastest failover, or None if ``rows`` is empty.
 
     Failover times within 10% of the fastest count as a tie. The settings with the fewest needless
@@ -153,13 +153,13 @@ class Advice:
             return f"{observed} Give your current setting to compare that with the table."
         guess = "" if self.current else ", if you run this default"
         return (
-            f"{observed} Predicted: {_cell(row.needless_per_month, rate)} a month at "
+            f"{observed} Predicted: {_format_cell(row.needless_per_month, rate)} a month at "
             f"{self.label(row)}{guess}. "
             + _COMPARISONS[self.observed.compare(row.needless_per_month)]
         )
 
     @property
-    def _stable(self) -> list[Row]:
+    def _stable_rows(self) -> list[Row]:
         return [
             row
             for row in self.rows
@@ -175,7 +175,7 @@ class Advice:
         A setting is stable enough if the upper estimate of its needless leader changes is at most
         `tolerated_per_month`.
         """
-        return _fastest(self._stable)
+        return _fastest_row(self._stable_rows)
 
     def _main_cause(self, row: Row) -> str:
         return _CAUSES[row.main_cause].format(service=SYSTEMS[self.system].service)
@@ -221,11 +221,13 @@ class Advice:
                 )
             elif rival.objection:
                 parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")
-        for row in self._stable:
+        for row in self._stable_rows:
             if row.failover_median_ms.value < median:
                 parts.append(f"{self.label(row)} is slightly faster, but no more stable.")
         if best.needless_with_heavy_tails > limit:
-            safe = _fastest([row for row in self._stable if row.needless_with_heavy_tails <= limit])
+            safe = _fastest_row(
+                [row for row in self._stable_rows if row.needless_with_heavy_tails <= limit]
+            )
             parts.append(
                 f"If the tails beyond your percentiles are heavy, {self.label(best)} has "
                 f"{rate(best.needless_with_heavy_tails)} a month"
@@ -284,11 +286,11 @@ class Advice:
             cells.append(
                 [
                     mark + self.label(row) + ("*" if row.setting == default else "") + now,
-                    _cell(row.failover_median_ms, _seconds),
-                    _cell(row.failover_p99_ms, _seconds),
-                    _cell(row.needless_per_month, rate),
+                    _format_cell(row.failover_median_ms, _cell_in_seconds),
+                    _format_cell(row.failover_p99_ms, _cell_in_seconds),
+                    _format_cell(row.needless_per_month, rate),
                     rate(row.needless_with_heavy_tails),
-                    _cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
+                    _format_cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
                 ]
             )
         widths = [max(map(len, column)) for column in zip(*cells, strict=True)]

@@ -33,7 +33,7 @@ from electionlab.tools.advise.vendors import ETCD_FSYNC_MS, ETCD_ROUND_TRIPS, on
 Measured = DelayLike | Mapping[Any, float] | None
 _OUTAGES = ("silent", "refusing", "slow")
 _DEFAULTS = {"round_trip_ms": 1, "fsync_ms": {50: 2, 99: 10}, "writes_per_second": 10}
-_WORDS = {
+_ARGUMENT_WORDS = {
     "pauses_per_hour": "process pauses", "round_trip_ms": "round trips", "fsync_ms": "fsync times",
     "writes_per_second": "write rate", "api_outages_per_hour": "server outages",
 }  # fmt: skip
@@ -113,10 +113,10 @@ def advise(
     given = {name: _DEFAULTS[name] if value is None else value for name, value in given.items()}
 
     def conditions_with(spread: float) -> tuple[Conditions, str]:
-        stalls = _stalls("pause", pause_ms, pauses_per_hour, spread)
-        outages = _stalls("api_outage", api_outage_ms, api_outages_per_hour, spread)
-        stalls += _outages(system, api_outage, outages, api_slow_ms)
-        return _conditions(product, members, regions, loss_probability, stalls, given, spread)
+        stalls = _read_stalls("pause", pause_ms, pauses_per_hour, spread)
+        outages = _read_stalls("api_outage", api_outage_ms, api_outages_per_hour, spread)
+        stalls += _read_outages(system, api_outage, outages, api_slow_ms)
+        return _read_conditions(product, members, regions, loss_probability, stalls, given, spread)
 
     try:
         conditions, places = conditions_with(SPREADS[0])
@@ -131,8 +131,8 @@ def advise(
     # percentile has no upper limit.
     trials = whole_number("trials", trials, 400, 10**6)
     rows = tuple(
-        _row(product, setting, [conditions, *others], trials, seed)
-        for setting in _settings(product, conditions.members, settings, current)
+        _estimate_row(product, setting, [conditions, *others], trials, seed)
+        for setting in _settings_to_compare(product, conditions.members, settings, current)
     )
     assumptions = (places, note, *_assumptions(product, conditions, measured), *product.caveats)
     advice = Advice(
@@ -143,11 +143,11 @@ def advise(
         assumptions=tuple(filter(None, assumptions)),
         current=current,
         observed=observed,
-        guesses=tuple(_guesses(product, conditions, measured).values()),
+        guesses=tuple(_describe_guesses(product, conditions, measured).values()),
     )
     if "fsync_ms" in measured:
         advice = dataclasses.replace(advice, disk_problem=_disk_problem(advice, conditions))
-    advice = _with_objections(advice, conditions, measured)
+    advice = _add_objections(advice, conditions, measured)
     if product.family == "hashicorp" and round_trip_ms is None:
         # The time since the last contact overstates the round trip, so no limit applies to it.
         measured.discard("round_trip_ms")
@@ -169,7 +169,9 @@ def _number(name: str, value: Any, most: float) -> float:
     return float(value)
 
 
-def _stalls(name: str, length: Measured, per_hour: float | None, spread: float) -> list[Stalls]:
+def _read_stalls(
+    name: str, length: Measured, per_hour: float | None, spread: float
+) -> list[Stalls]:
     if length is None and per_hour in (None, 0):
         return []
     if length is None or per_hour is None:
@@ -180,7 +182,9 @@ def _stalls(name: str, length: Measured, per_hour: float | None, spread: float) 
     return [Stalls(name, time, _number(f"{name}s_per_hour", per_hour, 10**6))]
 
 
-def _outages(system: str, kind: str, outages: list[Stalls], slow_ms: float | None) -> list[Stalls]:
+def _read_outages(
+    system: str, kind: str, outages: list[Stalls], slow_ms: float | None
+) -> list[Stalls]:
     if kind not in _OUTAGES:
         raise no_such("api_outage", kind, _OUTAGES)
     if outages and not SYSTEMS[system].service:
@@ -198,7 +202,7 @@ def _outages(system: str, kind: str, outages: list[Stalls], slow_ms: float | Non
     return [dataclasses.replace(outage, kind=kind, slow_ms=extra) for outage in outages]
 
 
-def _conditions(
+def _read_conditions(
     system: System,
     members: int | None,
     regions: Any,
@@ -244,7 +248,7 @@ def _timeout_ms(system: System, members: int, setting: Mapping[str, int]) -> flo
     return float(system.model(members, *setting.values()).leader_timeout_ms)
 
 
-def _settings(
+def _settings_to_compare(
     system: System, members: int, given: Any, current: dict[str, int] | None
 ) -> list[dict[str, int]]:
     """Returns the complete and valid settings to compare, including the current one."""
@@ -260,7 +264,7 @@ def _settings(
     return settings
 
 
-def _needless(costs: Costs | RenewalCosts) -> tuple[Estimate, Estimate, dict[str, Rate]]:
+def _needless_changes(costs: Costs | RenewalCosts) -> tuple[Estimate, Estimate, dict[str, Rate]]:
     """Returns the messages a minute, and the needless changes a month in total and by cause."""
     messages, network = costs.of_network()
     rates = {"network": network}
@@ -271,7 +275,7 @@ def _needless(costs: Costs | RenewalCosts) -> tuple[Estimate, Estimate, dict[str
     return messages, Estimate(value, low, high, trials, censored), rates
 
 
-def _row(
+def _estimate_row(
     system: System, setting: dict[str, int], plausible: list[Conditions], trials: int, seed: int
 ) -> Row:
     """Estimates a setting's costs under the first conditions. The others widen the interval."""
@@ -284,7 +288,7 @@ def _row(
     ]
     # A run without a new leader is the slowest of all.
     failovers = np.nan_to_num(costs[0].failovers_ms(), nan=np.inf)
-    messages, totals, rates = zip(*map(_needless, costs), strict=True)
+    messages, totals, rates = zip(*map(_needless_changes, costs), strict=True)
     low, high = min(total.low for total in totals), max(total.high for total in totals)
     return Row(
         setting=setting,
@@ -304,11 +308,13 @@ def _row(
 
 
 def _listed(names: Sequence[str]) -> str:
-    *most, last = (_WORDS[name] for name in names)
+    *most, last = (_ARGUMENT_WORDS[name] for name in names)
     return f"{', '.join(most)} and {last}" if most else last
 
 
-def _guesses(system: System, conditions: Conditions, measured: Collection[str]) -> dict[str, str]:
+def _describe_guesses(
+    system: System, conditions: Conditions, measured: Collection[str]
+) -> dict[str, str]:
     """Says what is assumed for each missing argument that the system's stability depends on."""
     needed = {"pauses_per_hour": "no process pauses"}
     if system.service:
@@ -321,13 +327,13 @@ def _guesses(system: System, conditions: Conditions, measured: Collection[str]) 
     return {name: guess for name, guess in needed.items() if name not in measured}
 
 
-def _with_objections(advice: Advice, conditions: Conditions, measured: Collection[str]) -> Advice:
+def _add_objections(advice: Advice, conditions: Conditions, measured: Collection[str]) -> Advice:
     """Rules out the timeouts that look stable only because the simulation lacks some knowledge."""
     system, running = SYSTEMS[advice.system], advice.running
     default_ms = _timeout_ms(system, advice.members, system.default)
     # Each entry is the shortest timeout that may be recommended, and the reason.
     limits = []
-    if missing := list(_guesses(system, conditions, measured)):
+    if missing := list(_describe_guesses(system, conditions, measured)):
         why = f"may work, but measure your {_listed(missing)} before you go below the default"
         limits.append((default_ms, why))
     if advice.disk_problem:

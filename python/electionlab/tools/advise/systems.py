@@ -114,7 +114,7 @@ class System:
         return [f"{value / 1000:g}s" if in_seconds else str(value) for value in setting.values()]
 
 
-def _etcd(members: int, heartbeat: int, election: int) -> Model:
+def _etcd_model(members: int, heartbeat: int, election: int) -> Model:
     whole_number("heartbeat-interval", heartbeat, 1, 10_000)
     # etcd itself requires a timeout of at least five heartbeat intervals and at most 50 s.
     whole_number("election-timeout", election, 5 * heartbeat, 50_000)
@@ -125,11 +125,12 @@ def _etcd(members: int, heartbeat: int, election: int) -> Model:
     return Model(protocol, heartbeat, timeout, 2 * timeout)
 
 
-def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
+def _hashicorp_model(members: int, multiplier: int, *, nomad: bool) -> Model:
     whole_number("multiplier", multiplier, 1, 10)
     preset = presets["hashicorp_raft"]
-    # Only Nomad scales CommitTimeout too.
-    scaled = ["heartbeat_timeout_ms", "leader_lease_timeout_ms"] + ["commit_timeout_ms"] * nomad
+    scaled = ["heartbeat_timeout_ms", "leader_lease_timeout_ms"]
+    if nomad:  # Only Nomad scales CommitTimeout too.
+        scaled.append("commit_timeout_ms")
     settings = {name: multiplier * preset.settings[name] for name in scaled}
     protocol = preset.from_settings(members, log=True, **settings)
     timeout, interval = settings["heartbeat_timeout_ms"], protocol.options["heartbeat_interval_ms"]
@@ -139,7 +140,7 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
     return Model(protocol, interval, settings["leader_lease_timeout_ms"], 3 * timeout, share)
 
 
-def _zookeeper(members: int, tick: int, sync: int, init: int) -> Model:
+def _zookeeper_model(members: int, tick: int, sync: int, init: int) -> Model:
     whole_number("tickTime", tick, 1, 20_000)
     protocol = presets["zookeeper"].from_settings(
         members,
@@ -150,7 +151,7 @@ def _zookeeper(members: int, tick: int, sync: int, init: int) -> Model:
     return Model(protocol, tick / 2, tick * sync, tick * (sync + 1))
 
 
-def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
+def _kubernetes_model(members: int, lease: int, deadline: int, retry: int) -> Model:
     if not lease > deadline > 1.2 * retry or lease < 1000:
         raise ValueError(
             f"leaseDuration={lease}, renewDeadline={deadline}, retryPeriod={retry}: must be in ms, "
@@ -167,18 +168,20 @@ def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
     return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)
 
 
-def _etcd_client(members: int, ttl_s: int) -> Renewals:
+def _etcd_client_model(members: int, ttl_s: int) -> Renewals:
     ttl = 1000 * whole_number("ttl_s", ttl_s, 2, 600)
     return Renewals(ttl, ttl / 3, (1 - SAFETY_MARGIN) * ttl, requests=2, scan_ms=500)
 
 
-def _zookeeper_client(members: int, ttl_s: int) -> Renewals:
+def _zookeeper_client_model(members: int, ttl_s: int) -> Renewals:
     ttl = 1000 * whole_number("ttl_s", ttl_s, 4, 600)
     # The client counts from the renewal before the last, which is one interval older.
     return Renewals(ttl, ttl / 4, (1 - SAFETY_MARGIN) * ttl - ttl / 4, requests=1, scan_ms=2000)
 
 
-def _client(server: str, model: Callable[..., Renewals], ttls: list[int], caveat: str) -> System:
+def _client_system(
+    server: str, model: Callable[..., Renewals], ttls: list[int], caveat: str
+) -> System:
     return System(
         title=f"electionlab.client on {server}",
         family="client",
@@ -202,7 +205,7 @@ def _hashicorp_product(title: str, block: str, name: str, default: int) -> Syste
         default={name: default},
         choices=((1,), (2,), (3,), (5,), (7,), (10,)),
         template=f"{block} {{{{ {name} = {{}} }}}}",
-        model=functools.partial(_hashicorp, nomad=title == "Nomad"),
+        model=functools.partial(_hashicorp_model, nomad=title == "Nomad"),
         caveats=(
             "Pre-vote is on. A slow disk does not delay heartbeats. A leader steps down after any "
             "pause that outlasts its lease, which is 500 ms times the multiplier.",
@@ -221,7 +224,7 @@ SYSTEMS = {
             (500, 5000), (1000, 10_000),
         ),
         template="--heartbeat-interval={} --election-timeout={}",
-        model=_etcd,
+        model=_etcd_model,
         caveats=("Pre-vote is on, as in etcd 3.5 and later. Messages are counted while idle.",),
     ),
     "consul": _hashicorp_product("Consul", "performance", "raft_multiplier", 5),
@@ -236,7 +239,7 @@ SYSTEMS = {
             (2000, 10, 10), (2000, 15, 20),
         ),
         template="tickTime={}\nsyncLimit={}\ninitLimit={}",
-        model=_zookeeper,
+        model=_zookeeper_model,
         caveats=(
             "If only the leader's process dies, its connections close and the election starts at "
             "once, whatever the settings. A slow disk does not delay pings.",
@@ -254,7 +257,7 @@ SYSTEMS = {
         ),
         template="--leader-elect-lease-duration={} --leader-elect-renew-deadline={} "
         "--leader-elect-retry-period={}",
-        model=_kubernetes,
+        model=_kubernetes_model,
         service="the API server",
         caveats=(
             "Round trips and fsyncs are the API server's. A request times out after half of "
@@ -262,12 +265,12 @@ SYSTEMS = {
             "answered.",
         ),
     ),
-    "etcd-client": _client(
-        "etcd", _etcd_client, [2, 3, 5, 10, 15, 20, 30, 60],
+    "etcd-client": _client_system(
+        "etcd", _etcd_client_model, [2, 3, 5, 10, 15, 20, 30, 60],
         "etcd grants the TTL that you ask for.",
     ),
-    "zookeeper-client": _client(
-        "ZooKeeper", _zookeeper_client, [4, 6, 10, 15, 20, 30, 40],
+    "zookeeper-client": _client_system(
+        "ZooKeeper", _zookeeper_client_model, [4, 6, 10, 15, 20, 30, 40],
         "tickTime is 2000, so ZooKeeper grants 4 to 40 s. A session on a follower can last up to "
         "half a tick longer than this table assumes.",
     ),

@@ -13,7 +13,7 @@ ETCD_FSYNC_MS = 10
 #: etcd's tuning guide asks for an election timeout of at least this many round trips.
 ETCD_ROUND_TRIPS = 10
 #: For each product: the limits of the typical round trip and of its p99 in ms, and their source.
-_LATENCY = {
+_LATENCY_LIMITS = {
     "consul": (50, 100, "Consul's server resource requirements"),
     "nomad": (10, None, "Nomad's production requirements"),
     "vault": (8, None, "Vault's reference architecture for integrated storage"),
@@ -38,7 +38,8 @@ class VendorRule:
 
     def __str__(self) -> str:
         verdict = {True: "Kept: ", False: "NOT KEPT: ", None: ""}[self.kept]
-        return f"{self.source}: {self.rule}." + f" {verdict}{self.finding}." * bool(self.finding)
+        rule = f"{self.source}: {self.rule}."
+        return f"{rule} {verdict}{self.finding}." if self.finding else rule
 
 
 def vendor_rules(
@@ -49,17 +50,17 @@ def vendor_rules(
     ``measured`` names the arguments of `advise` that are known. A default is never judged.
     """
     if system == "etcd":
-        yield _etcd_timeout(conditions, "round_trip_ms" in measured, setting)
+        yield _etcd_timeout_rule(conditions, "round_trip_ms" in measured, setting)
     if system in ("consul", "vault"):
         yield VendorRule(
             f"{system.title()}'s configuration reference",
             "a multiplier of 1 is recommended for production, and the default of 5 suits minimal "
             "servers",
         )
-    if system in _LATENCY:
-        yield _latency(system, conditions, "round_trip_ms" in measured)
+    if system in _LATENCY_LIMITS:
+        yield _latency_rule(system, conditions, "round_trip_ms" in measured)
     if system == "kubernetes":
-        yield _openshift(conditions, setting)
+        yield _openshift_rule(conditions, setting)
     if system == "etcd-client":
         yield VendorRule("etcd's source code", "a lease lasts at least 1.5 election timeouts")
     if system == "zookeeper-client":
@@ -87,7 +88,7 @@ def on_etcd(system: str) -> bool:
     return system in ("etcd", "etcd-client", "kubernetes")
 
 
-def _etcd_timeout(
+def _etcd_timeout_rule(
     conditions: Conditions, measured: bool, setting: dict[str, int] | None
 ) -> VendorRule:
     source = "etcd's tuning guide"
@@ -105,8 +106,8 @@ def _etcd_timeout(
     return VendorRule(source, rule, timeout_ms >= least_ms, finding)
 
 
-def _latency(system: str, conditions: Conditions, measured: bool) -> VendorRule:
-    typical_ms, p99_ms, source = _LATENCY[system]
+def _latency_rule(system: str, conditions: Conditions, measured: bool) -> VendorRule:
+    typical_ms, p99_ms, source = _LATENCY_LIMITS[system]
     rule = f"the latency between servers should be below {typical_ms} ms"
     if p99_ms:
         rule = f"a round trip should average less than {typical_ms} ms, with p99 below {p99_ms} ms"
@@ -118,7 +119,7 @@ def _latency(system: str, conditions: Conditions, measured: bool) -> VendorRule:
     return VendorRule(source, rule, not slow, f"a round trip takes {worst}")
 
 
-def _openshift(conditions: Conditions, setting: dict[str, int] | None) -> VendorRule:
+def _openshift_rule(conditions: Conditions, setting: dict[str, int] | None) -> VendorRule:
     source = "OpenShift's library-go"
     rule = (
         "use 137s/107s/26s to outlast 60 s without the API server. A controller outlasts "
@@ -132,6 +133,7 @@ def _openshift(conditions: Conditions, setting: dict[str, int] | None) -> Vendor
         if stalls.kind in ("silent", "refusing"):
             longest_ms = round(stalls.length.p99, 2)
             finding += f", and your outages last up to {duration(longest_ms)} (p99)"
-            finding += ", which leaves no margin" * (outlasts_ms <= longest_ms)
+            if outlasts_ms <= longest_ms:
+                finding += ", which leaves no margin"
             return VendorRule(source, rule, outlasts_ms > longest_ms, finding)
     return VendorRule(source, rule, None, finding.capitalize())

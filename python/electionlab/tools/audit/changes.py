@@ -8,7 +8,7 @@ import os
 import textwrap
 from typing import Any
 
-from electionlab.tools.audit.timeline import seconds
+from electionlab.tools.audit.timeline import in_sentence, seconds
 from electionlab.tools.logs.lines import UNDATED_BEFORE
 
 #: How ISO 8601-2 writes a date that is not known.
@@ -81,14 +81,16 @@ class Change:
         """The time without a leader as text, such as "about 1.2 s" or "an unknown time"."""
         if self.without_leader_ms is None:
             return "an unknown time"
-        return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
+        return ("about " if self.estimated else "") + seconds(self.without_leader_ms / 1e3)
 
     @property
     def title(self) -> str:
         """The two leaders, the term and the time without a leader, as far as they are known."""
         parts = [f"{self.from_ or '?'} -> {self.to or '?'}"]
-        parts += [f"term {self.term}"] * (self.term is not None)
-        parts += [f"{self.outage} without a leader"] * (self.without_leader_ms is not None)
+        if self.term is not None:
+            parts.append(f"term {self.term}")
+        if self.without_leader_ms is not None:
+            parts.append(f"{self.outage} without a leader")
         return ", ".join(parts)
 
     def summary(self) -> dict[str, Any]:
@@ -134,7 +136,7 @@ class Leaderless:
     @property
     def who(self) -> str:
         """The members as text, such as "server 1 and server 2"."""
-        return " and ".join("server " * name.isdecimal() + name for name in self.members)
+        return " and ".join(map(in_sentence, self.members))
 
     @property
     def length(self) -> str:
@@ -171,7 +173,7 @@ class Member:
         offset, (low, high) = self.clock_offset_ms, self.clock_bounds_ms
         if offset is None:
             return "not known"
-        text = "+" * (offset > 0) + seconds(offset / 1e3)
+        text = ("+" if offset > 0 else "") + seconds(offset / 1e3)
         if low is None or high is None:
             return f"{text} (or {'less' if low is None else 'more'})"
         error = max(offset - low, high - offset)

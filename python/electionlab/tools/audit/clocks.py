@@ -17,13 +17,13 @@ from collections.abc import Iterator
 
 from electionlab.tools.audit.terms import ballot
 from electionlab.tools.audit.timeline import ClusterLog, EventIndex, seconds
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.events import Kind, LogEvent
 from electionlab.tools.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.tools.logs.lines import ZONE_STEP
 
 #: How long a running member may take to log its reaction to a message, in seconds.
-_PROMPT = 0.05
-_Pairs = list[tuple[LogEvent, LogEvent]]
+_MAX_REACTION_S = 0.05
+_EventPairs = list[tuple[LogEvent, LogEvent]]
 
 
 @dataclasses.dataclass
@@ -49,7 +49,7 @@ class Clock:
         return self.uncertainty + max(near, default=0.0)
 
 
-class _Bounds:
+class _OffsetBounds:
     """Upper bounds on the offsets between all pairs of clocks.
 
     The clock of member b is at most ``most[a, b]`` seconds ahead of the clock of member a.
@@ -79,13 +79,15 @@ def align(record: ClusterLog) -> dict[str, Clock]:
     members = list(record.logs)
     if not members:
         return {}
-    pairs = [(a, b) for a, b in _ordered(record) if a.member and b.member not in ("", a.member)]
-    bounds = _bounds(record, pairs)
+    pairs = [
+        (a, b) for a, b in _causal_pairs(record) if a.member and b.member not in ("", a.member)
+    ]
+    bounds = _offset_bounds(record, pairs)
     known = dict(bounds.most)
     ahead: dict[str, float] = {}
     first = min(members, key=lambda a: sum(min(known[a, b] + known[b, a], 1e3) for b in members))
     for member in sorted(members, key=lambda b: known[first, b] + known[b, first]):
-        ahead[member] = _estimate(-bounds.most[member, first], bounds.most[first, member])
+        ahead[member] = _estimate_offset(-bounds.most[member, first], bounds.most[first, member])
         bounds.add(first, member, ahead[member])
         bounds.add(member, first, -ahead[member])
     zoned = [m for m in members if record.logs[m].events[0].zoned] or members
@@ -99,17 +101,17 @@ def align(record: ClusterLog) -> dict[str, Clock]:
     return clocks
 
 
-def _delay(cause: LogEvent, effect: LogEvent) -> float:
+def _longest_delay(cause: LogEvent, effect: LogEvent) -> float:
     """Returns the longest possible time between two events, given that timestamps are rounded."""
     return effect.at - cause.at + (1.0 if cause.coarse or effect.coarse else 0.001)
 
 
-def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
+def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _EventPairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
             # Some log lines belong to no known member, so their times cannot be corrected. They may
             # be wrong by as much as the largest clock offset.
-            if record.unattributed.first("stop late fsync silence"):
+            if record.unattributed.first({Kind.STOP, Kind.LATE, Kind.FSYNC, Kind.SILENCE}):
                 clock.uncertainty = skew
             # The true clock offset lies between `low` and `high`, so the uncertainty is half that
             # range. Skip this for hashicorp/raft, where the audit rarely compares times from
@@ -117,31 +119,36 @@ def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) 
             elif record.form is not HASHICORP:
                 clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
-        if (delay := _delay(cause, effect)) < -0.01:
+        if (delay := _longest_delay(cause, effect)) < -0.01:
             for event in (cause, effect):
                 clocks[event.member].inversions.append((event.at, -delay))
-    if (worst := max((-_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
+    if (worst := max((-_longest_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
         record.notes.append(
             f"Some lines are {seconds(worst)} out of order, so a clock was set, lines are missing, "
             "or the logs are from different clusters. Audit a shorter period for better results."
         )
 
 
-def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
-    bounds = _Bounds(list(record.logs))
-    for cause, effect in sorted(ordered, key=lambda pair: -_delay(*pair)):
-        bounds.add(cause.member, effect.member, _delay(cause, effect))
+def _offset_bounds(record: ClusterLog, ordered: _EventPairs) -> _OffsetBounds:
+    bounds = _OffsetBounds(list(record.logs))
+    for cause, effect in sorted(ordered, key=lambda pair: -_longest_delay(*pair)):
+        bounds.add(cause.member, effect.member, _longest_delay(cause, effect))
     pairs = itertools.combinations(() if record.form is ZOOKEEPER else record.logs, 2)
-    loose = [(a, b) for a, b in pairs if bounds.most[a, b] + bounds.most[b, a] > 4 * _PROMPT]
+    loose = [
+        (a, b) for a, b in pairs if bounds.most[a, b] + bounds.most[b, a] > 4 * _MAX_REACTION_S
+    ]
     matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in loose]
     for count, gap, a, b in sorted(matches, reverse=True):
-        if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
-            bounds.add(a, b, gap + _PROMPT)
-            bounds.add(b, a, _PROMPT - gap)
+        if (
+            count
+            and -bounds.most[b, a] - _MAX_REACTION_S < gap < bounds.most[a, b] + _MAX_REACTION_S
+        ):
+            bounds.add(a, b, gap + _MAX_REACTION_S)
+            bounds.add(b, a, _MAX_REACTION_S - gap)
     return bounds
 
 
-def _estimate(low: float, high: float) -> float:
+def _estimate_offset(low: float, high: float) -> float:
     """Picks a likely clock offset between ``low`` and ``high``, in seconds.
 
     If zero or the offset of a time zone lies in that interval, it is returned. Otherwise the result
@@ -153,43 +160,45 @@ def _estimate(low: float, high: float) -> float:
     return (low + high) / 2 if high - low < 2.5 else nearest
 
 
-def _ordered(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
+def _causal_pairs(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
     """Yields pairs of log events (a, b) where the protocol guarantees that a happened before b."""
-    wins = {event.term: event for event in record.all("won") if event.term}
+    wins = {event.term: event for event in record.all({Kind.WON}) if event.term}
     yield from itertools.pairwise(wins[term] for term in sorted(wins))
     if record.form is ETCD:
         yield from _etcd_votes(record)
     elif record.form is HASHICORP:
-        for timeout in record.all("timeout"):
+        for timeout in record.all({Kind.TIMEOUT}):
             if timeout.peer and timeout.term in wins:
                 yield wins[timeout.term], timeout
         return
     else:
         yield from _zookeeper_votes(record)
     rejoined: dict[str, set[int]] = collections.defaultdict(set)
-    for follows in record.all("follows"):
+    for follows in record.all({Kind.FOLLOWS}):
         if (won := wins.get(follows.term)) and won.member == follows.peer:
-            chosen = record.log(won.member).last("chosen", before=won.at)
+            chosen = record.log(won.member).last({Kind.CHOSEN}, before=won.at)
             if chosen or record.form is ETCD:
                 yield chosen or won, follows
             if chosen and (
-                decided := record.log(follows.member).last("follower", before=follows.at)
+                decided := record.log(follows.member).last({Kind.FOLLOWER}, before=follows.at)
             ):
                 log = record.log(won.member)
-                end = log.first("candidate start", won.at)
-                joined = log.all("reached", chosen.at, end.at if end else math.inf, follows.member)
+                end = log.first({Kind.CANDIDATE, Kind.START}, won.at)
+                joined = log.all(
+                    {Kind.REACHED}, chosen.at, end.at if end else math.inf, follows.member
+                )
                 if joined and follows.term not in rejoined[follows.member]:
                     yield decided, joined[-1]
                 rejoined[follows.member].add(follows.term)
 
 
 def _etcd_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    candidacies = {(e.member, e.term): e for e in record.all("candidate") if not e.detail}
-    votes = {(e.member, e.peer, e.term): e for e in record.all("voted")}
-    for event in record.all("voted higher"):
+    candidacies = {(e.member, e.term): e for e in record.all({Kind.CANDIDATE}) if not e.detail}
+    votes = {(e.member, e.peer, e.term): e for e in record.all({Kind.VOTED})}
+    for event in record.all({Kind.VOTED, Kind.HIGHER}):
         if event.detail in ("", "MsgVote") and (cause := candidacies.get((event.peer, event.term))):
             yield cause, event
-    for event in record.all("answer"):
+    for event in record.all({Kind.ANSWER}):
         if event.detail == "MsgVote" and (
             vote := votes.get((event.peer, event.member, event.term))
         ):
@@ -203,11 +212,11 @@ def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
     member receives that member's vote. A member also sends each vote to itself, so its own log
     shows which election the vote belongs to.
     """
-    ballots = [(event, ballot(event)) for event in record.all("asked")]
+    ballots = [(event, ballot(event)) for event in record.all({Kind.ASKED})]
     entered: dict[object, LogEvent | None] = {}
     for event, vote in ballots:
         if event.peer == event.member:
-            began = record.log(event.member).last("asks", before=event.at)
+            began = record.log(event.member).last({Kind.ASKS}, before=event.at)
             entered.setdefault((event.peer, vote), began)
     for event, vote in ballots:
         if any(vote) and (began := entered.get((event.peer, vote))):
@@ -222,11 +231,11 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
     it is asked.
     """
     me, other = b.events[0].member, a.events[0].member
-    connections = a.all("reached", peer=me)
-    for reached in b.all("reached", peer=other)[:40]:
+    connections = a.all({Kind.REACHED}, peer=me)
+    for reached in b.all({Kind.REACHED}, peer=other)[:40]:
         yield reached, connections
-    for voted in b.all("voted", peer=other)[:40]:
-        yield voted, [e for e in a.all("candidate") if e.term == voted.term and not e.detail]
+    for voted in b.all({Kind.VOTED}, peer=other)[:40]:
+        yield voted, [e for e in a.all({Kind.CANDIDATE}) if e.term == voted.term and not e.detail]
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
@@ -240,37 +249,41 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
     # Collect the log lines in which `a` becomes a candidate. Group them by the leader that `a` was
     # waiting for when it timed out.
     campaigns = collections.defaultdict(list)
-    for candidate in a.all("candidate"):
-        if timeout := a.last("timeout", before=candidate.at):
+    for candidate in a.all({Kind.CANDIDATE}):
+        if timeout := a.last({Kind.TIMEOUT}, before=candidate.at):
             campaigns[timeout.peer].append(candidate)
-    for asked in b.all("asked", peer=other)[:100]:
+    for asked in b.all({Kind.ASKED}, peer=other)[:100]:
         # Skip the vote requests that `b` received while it was leader, because `b` may have been
         # paused and logged them late.
         if asked.detail not in ("", me):
             yield asked, campaigns[asked.detail]
-    wins = {event.term: event for event in a.all("won")}
-    for follower in b.all("follower"):
-        before = b.last("candidate leader start", before=follower.at)
-        if before and before.kind == "candidate" and before.term in wins:
-            prompt = a.all("reached", wins[before.term].at, wins[before.term].at + _PROMPT, me)
+    wins = {event.term: event for event in a.all({Kind.WON})}
+    for follower in b.all({Kind.FOLLOWER}):
+        before = b.last({Kind.CANDIDATE, Kind.LEADER, Kind.START}, before=follower.at)
+        if before and before.kind == Kind.CANDIDATE and before.term in wins:
+            prompt = a.all(
+                {Kind.REACHED}, wins[before.term].at, wins[before.term].at + _MAX_REACTION_S, me
+            )
             yield follower, prompt
-        elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
+        elif (
+            before and before.kind == Kind.LEADER and (own := b.last({Kind.WON}, before=before.at))
+        ):
             if not (won := wins.get(own.term + 1)):
                 continue
             # `b` was the leader, and `a` won the next term. If `a` did not time out first, `b`
             # transferred the leadership to `a`. In that case `b` stepped down as soon as `a` became
             # a candidate.
-            if not a.last("timeout retry", won.at - 3, won.at):
-                yield follower, a.all("candidate", won.at - 1, won.at)
+            if not a.last({Kind.TIMEOUT, Kind.RETRY}, won.at - 3, won.at):
+                yield follower, a.all({Kind.CANDIDATE}, won.at - 1, won.at)
             # The old leader `b` logged no warning about silent followers, so `b` must have been
             # paused. After the pause, `b` stepped down as soon as the new leader `a` reached it.
-            elif not b.last("silence", follower.at - 10, follower.at):
-                yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
-    for behind in b.all("behind")[:100]:
-        yield behind, a.all("backs_up", peer=me)
+            elif not b.last({Kind.SILENCE}, follower.at - 10, follower.at):
+                yield follower, a.all({Kind.REACHED, Kind.BACKS_UP}, won.at, won.at + 9, me)[:1]
+    for behind in b.all({Kind.BEHIND})[:100]:
+        yield behind, a.all({Kind.BACKS_UP}, peer=me)
 
 
-def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
+def _commonest_gap(record: ClusterLog, bounds: _OffsetBounds, a: str, b: str) -> tuple[int, float]:
     """Estimates how many seconds the clock of member ``b`` is ahead of the clock of member ``a``.
 
     Some log lines are immediate reactions to a line in the other member's log, so the time
@@ -291,6 +304,8 @@ def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple
                     gaps.append(gap)
                     reactions.add(effect)
     gaps.sort()
-    groups = (gaps[i : bisect.bisect(gaps, gap + _PROMPT)] for i, gap in enumerate(gaps))
-    best = max(groups, key=lambda g: (len(g) + (abs(g[0]) < _PROMPT), -abs(g[0])), default=[])
+    groups = (gaps[i : bisect.bisect(gaps, gap + _MAX_REACTION_S)] for i, gap in enumerate(gaps))
+    best = max(
+        groups, key=lambda g: (len(g) + (abs(g[0]) < _MAX_REACTION_S), -abs(g[0])), default=[]
+    )
     return (len(best), statistics.median(best)) if 4 * len(best) > len(reactions) else (0, 0.0)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from electionlab._util.untrusted import shown
 from electionlab.tools.audit.changes import Evidence, iso
 from electionlab.tools.audit.timeline import ClusterLog, seconds
+from electionlab.tools.logs.events import Kind
 from electionlab.tools.logs.lines import utc
 from electionlab.tools.logs.scan import Log
 
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from electionlab.tools.audit.result import Audit
 
 #: Trouble that lasts fewer seconds than this leaves time for several more attempts to renew.
-_BRIEF = 5.0
+_BRIEF_TROUBLE_S = 5.0
 #: etcd logs a slow sync when it ends, which may be this many seconds after the lease was lost.
 _LONGEST_STALL = 3600.0
 
@@ -32,8 +33,8 @@ class EtcdHistory:
 
     def __init__(self, audit: Audit, record: ClusterLog, logs: Sequence[Log]) -> None:
         self._record, self._changes = record, audit.changes
-        self._leaderless, self._doubt = audit.leaderless, audit.doubt
-        self._periods: list[tuple[set[str], float, float]] = []
+        self._final_outage, self._doubt = audit.leaderless, audit.doubt
+        self._logged_periods: list[tuple[set[str], float, float]] = []
         for log in logs:
             if log.leases.count and not log.events.get(record.form):
                 continue
@@ -41,8 +42,8 @@ class EtcdHistory:
             ahead = (authors[0].clock_offset_ms or 0) / 1e3 if len(authors) == 1 else 0
             times = [at - ahead for at in log.leases.times()] if record.form in log.events else []
             if times := times + [event.at for event in log.events.get(record.form, ())]:
-                self._periods.append(({a.name for a in authors}, min(times), max(times)))
-        self.end = max((end for _, _, end in self._periods), default=0.0)
+                self._logged_periods.append(({a.name for a in authors}, min(times), max(times)))
+        self.end = max((end for _, _, end in self._logged_periods), default=0.0)
 
     def during(self, start: float, end: float, *, zoned: bool) -> tuple[str, str, list[Evidence]]:
         """Returns `LeaseLoss.etcd`, its sentence and its evidence for a loss at ``end``.
@@ -52,16 +53,19 @@ class EtcdHistory:
         """
         clocks = "This rests on the clocks of the controller and etcd agreeing"
         clocks += "." if zoned else ", and on the controller logging in UTC."
-        if found := [*self._stall(start, end), *self._outage(start, end)]:
+        if found := [*self._stalls_between(start, end), *self._outages_between(start, end)]:
             found.sort(key=lambda trouble: -trouble[1])
             kind, longest, _, _ = found[0]
             what = " and ".join(words for _, _, words, _ in found)
-            brief = " That alone is too short for the usual renew deadline of 10 s."
-            text = f"The controller lost its lease while {what}.{brief * (longest < _BRIEF)}"
+            text = f"The controller lost its lease while {what}."
+            if longest < _BRIEF_TROUBLE_S:
+                text += " That alone is too short for the usual renew deadline of 10 s."
             return kind, f"{text} {clocks}", [line for *_, lines in found for line in lines]
-        covering = [names for names, low, high in self._periods if low <= start and end <= high]
+        covering = [
+            names for names, low, high in self._logged_periods if low <= start and end <= high
+        ]
         if not covering:
-            periods = [(low, high) for _, low, high in self._periods]
+            periods = [(low, high) for _, low, high in self._logged_periods]
             text = "etcd's logs do not cover all of that time"
             if periods:
                 low, high = min(periods, key=lambda period: max(period[0] - end, start - period[1]))
@@ -76,9 +80,11 @@ class EtcdHistory:
             text += f". They may hide a leader change ({self._doubt})"
         return "nothing", f"{text}. {clocks}", []
 
-    def _stall(self, start: float, end: float) -> list[_Trouble]:
+    def _stalls_between(self, start: float, end: float) -> list[_Trouble]:
         record = self._record
-        syncs = [e for e in record.all("fsync", start, end + _LONGEST_STALL) if e.at - e.span < end]
+        syncs = [
+            e for e in record.all({Kind.FSYNC}, start, end + _LONGEST_STALL) if e.at - e.span < end
+        ]
         if not syncs:
             return []
         worst = max(syncs, key=lambda event: event.span)
@@ -97,12 +103,12 @@ class EtcdHistory:
         total = sum(event.span for event in syncs if event.member == worst.member)
         return [("disk", total, words, [line])]
 
-    def _outage(self, start: float, end: float) -> list[_Trouble]:
+    def _outages_between(self, start: float, end: float) -> list[_Trouble]:
         found: list[_Trouble] = []
         for change in self._changes:
             low = high = change.at.timestamp()
             # An outage of unknown length is never called brief.
-            length, words = _BRIEF, "etcd had no leader"
+            length, words = _BRIEF_TROUBLE_S, "etcd had no leader"
             if change.without_leader_ms is not None:
                 length = change.without_leader_ms / 1e3
                 low, words = high - length, f"{words} for {change.outage}"
@@ -111,10 +117,10 @@ class EtcdHistory:
             if low < end and start < high:
                 words += f" (see its entry at {iso(change.at)})"
                 found.append(("no_leader", length, words, list(change.evidence[-1:])))
-        search = self._leaderless
+        search = self._final_outage
         if search and search.certain:
             low, high = search.since.timestamp(), search.until.timestamp()
             if low < end and start < high:
                 words = f"etcd had no leader, from {iso(search.since)} until its logs end"
-                found.append(("no_leader", max(high - low, _BRIEF), words, []))
+                found.append(("no_leader", max(high - low, _BRIEF_TROUBLE_S), words, []))
         return sorted(found, key=lambda trouble: trouble[1])[-1:]

@@ -16,8 +16,8 @@ from electionlab.tools.logs.lines import DAY, UNDATED_BEFORE, has_no_year, utc
 from electionlab.tools.logs.scan import Log, scan
 
 #: The text of a report names at most this many files in one sentence.
-_NAMED = 5
-_REPEATED = "repeats of other lines"
+_MAX_NAMED_FILES = 5
+_REPEATS_LABEL = "repeats of other lines"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,10 +54,10 @@ def read_logs(paths: dict[str, Path]) -> tuple[list[Log], tuple[LogFile, ...], l
     logs = [log for name, path in paths.items() for log in _logs_at(name, path)]
     known = [log for log in logs if log.recognised]
     about_dates = [*_settle_dates(known)]
-    files = tuple(map(_account, logs))
+    files = tuple(map(_describe_file, logs))
     if not known:
-        raise ValueError(_refusal(paths, logs))
-    return known, files, [*_about_files(files), *about_dates]
+        raise ValueError(_refusal_message(paths, logs))
+    return known, files, [*_notes_on_files(files), *about_dates]
 
 
 def how_much_was_read(files: Sequence[LogFile]) -> str:
@@ -66,10 +66,13 @@ def how_much_was_read(files: Sequence[LogFile]) -> str:
     lines, used = sum(f.lines for f in read), sum(f.understood for f in read)
     text = f"Read {_counted(lines, 'line')} in {_counted(len(read), 'file')} and used {used:,}"
     names = [os.path.basename(file.name) for file in read]
-    if 1 < len(read) == len(set(names)) <= _NAMED:
+    if 1 < len(read) == len(set(names)) <= _MAX_NAMED_FILES:
         each = (f"{f.understood:,} of {name}" for f, name in zip(read, names, strict=True))
         text += f" ({', '.join(each)})"
-    left_out = {"file": len(files) - len(read), "line": sum(sum(_unread(f).values()) for f in read)}
+    left_out = {
+        "file": len(files) - len(read),
+        "line": sum(sum(_unread_line_counts(f).values()) for f in read),
+    }
     skipped = " and ".join(_counted(count, noun) for noun, count in left_out.items() if count)
     return f"{text}; skipped {skipped}." if skipped else f"{text}."
 
@@ -92,10 +95,10 @@ def _logs_at(name: str, path: Path) -> Iterator[Log]:
         yield Log(str(failure.filename), damage=f"it cannot be opened ({failure.strerror})")
 
 
-def _account(log: Log) -> LogFile:
+def _describe_file(log: Log) -> LogFile:
     used = {event.line for events in log.events.values() for event in events} | log.leases.kept
     reasons = collections.Counter(why for line, why in log.unread.items() if line not in used)
-    reasons[_REPEATED] = log.repeated + log.leases.count - len(log.leases.kept)
+    reasons[_REPEATS_LABEL] = log.repeated + log.leases.count - len(log.leases.kept)
     problem = log.damage
     if not (problem or log.recognised):
         problem = "it is empty" if log.empty else "it is not a log in a known format"
@@ -103,11 +106,11 @@ def _account(log: Log) -> LogFile:
     return LogFile(shown(log.name), log.lines, len(used), dict(+reasons), skipped, problem)
 
 
-def _unread(file: LogFile) -> dict[str, int]:
-    return {why: count for why, count in file.skipped_lines.items() if why != _REPEATED}
+def _unread_line_counts(file: LogFile) -> dict[str, int]:
+    return {why: count for why, count in file.skipped_lines.items() if why != _REPEATS_LABEL}
 
 
-def _refusal(paths: dict[str, Path], logs: Sequence[Log]) -> str:
+def _refusal_message(paths: dict[str, Path], logs: Sequence[Log]) -> str:
     wanted = (
         "must be the log of an etcd, Consul, Nomad, Vault (hashicorp/raft) or ZooKeeper server, "
         "or of a Kubernetes controller, as text, JSON lines or CSV"
@@ -116,27 +119,28 @@ def _refusal(paths: dict[str, Path], logs: Sequence[Log]) -> str:
         return f"paths={list(paths)}: must name at least one log file"
     log = min(logs, key=lambda log: (not log.damage, log.empty))
     problem = log.damage or f"{'is empty' if log.empty else 'not recognised'}; {wanted}"
-    others = f" (none of the {len(logs):,} files could be used)" * (len(logs) > 1)
+    others = f" (none of the {len(logs):,} files could be used)" if len(logs) > 1 else ""
     return f"{shown(log.name, 200)}: {problem}{others}"
 
 
-def _about_files(files: Sequence[LogFile]) -> Iterator[str]:
+def _notes_on_files(files: Sequence[LogFile]) -> Iterator[str]:
     names = collections.defaultdict(list)
     for file in files:
         if file.problem:
             what = "Skipped {}" if file.skipped else "Read only a part of {}"
             names[what, f", because {file.problem}"].append(file.name)
-        elif not file.understood and not _unread(file):
+        elif not file.understood and not _unread_line_counts(file):
             names["Found no line about elections in {}", ""].append(file.name)
     for (what, why), group in names.items():
         each = why.replace("because it ", "because each ") if len(group) > 1 else why
-        yield f"{what.format(_listed(group))}{each.replace('each is not a', 'none is a')}."
-    flawed = [file for file in files if _unread(file)]
-    for file in flawed[:_NAMED]:
-        reasons = ", ".join(f"{why}: {count:,}" for why, count in _unread(file).items())
+        yield f"{what.format(_name_files(group))}{each.replace('each is not a', 'none is a')}."
+    flawed = [file for file in files if _unread_line_counts(file)]
+    for file in flawed[:_MAX_NAMED_FILES]:
+        reasons = ", ".join(f"{why}: {count:,}" for why, count in _unread_line_counts(file).items())
         yield f"Some lines of {file.name} may be about elections but were not read ({reasons})."
-    if flawed[_NAMED:]:
-        yield f"The same holds for {_listed([file.name for file in flawed[_NAMED:]])}."
+    if flawed[_MAX_NAMED_FILES:]:
+        others = _name_files([file.name for file in flawed[_MAX_NAMED_FILES:]])
+        yield f"The same holds for {others}."
 
 
 def _settle_dates(logs: Sequence[Log]) -> Iterator[str]:
@@ -165,7 +169,7 @@ def _settle_dates(logs: Sequence[Log]) -> Iterator[str]:
             if dated
             else "dates are shown as XXXX-XX-XX, and a gap of whole days would go unnoticed"
         )
-        yield f"No date could be read in lines of {_listed(list(moved))}, so {rule}."
+        yield f"No date could be read in lines of {_name_files(list(moved))}, so {rule}."
     for _, events in every:
         if events and has_no_year(events[0].text):
             yield f"Some dates have no year, so {utc(events[0].at).year} is assumed."
@@ -183,9 +187,9 @@ def _cross_midnight(events: Sequence[LogEvent]) -> None:
         event.at = min(max(days, 1), 3000) * DAY + event.at % DAY
 
 
-def _listed(names: Sequence[str]) -> str:
-    more = f" and {len(names) - _NAMED:,} more" * (len(names) > _NAMED)
-    return ", ".join(shown(name, 200) for name in names[:_NAMED]) + more
+def _name_files(names: Sequence[str]) -> str:
+    more = f" and {len(names) - _MAX_NAMED_FILES:,} more" if len(names) > _MAX_NAMED_FILES else ""
+    return ", ".join(shown(name, 200) for name in names[:_MAX_NAMED_FILES]) + more
 
 
 def _counted(count: int, noun: str) -> str:

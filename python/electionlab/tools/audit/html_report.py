@@ -24,8 +24,8 @@ td, pre { font: 12px/1.4 ui-monospace, monospace } td { vertical-align: top; pad
 td:nth-child(-n+2) { white-space: nowrap }
 """
 #: The page opens with one sentence for each of so many changes, so that the advice stays in view.
-_MAX_SUMMED_UP = 5
-_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
+_MAX_IN_SUMMARY = 5
+_CONTENT_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
 
 
 def report_of(
@@ -43,23 +43,24 @@ def report_of(
     return "\n".join(
         [
             '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
-            f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
+            f'<meta http-equiv="Content-Security-Policy" content="{_CONTENT_SECURITY_POLICY}">',
             '<meta name="viewport" content="width=device-width, initial-scale=1">',
             f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
-            _list(
-                f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}" for x in leases[:_MAX_SUMMED_UP]
+            _bullet_list(
+                f"{x.when} {x.cause}: {x.title}. {x.etcd_sentence}"
+                for x in leases[:_MAX_IN_SUMMARY]
             ),
-            _list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_SUMMED_UP]),
-            "<p>The other changes follow below.</p>" * (len(changes) > _MAX_SUMMED_UP),
+            _bullet_list(f"{iso(c.at)} {c.cause}: {c.sentence}" for c in changes[:_MAX_IN_SUMMARY]),
+            "<p>The other changes follow below.</p>" if len(changes) > _MAX_IN_SUMMARY else "",
             *(f'<p class="note">{escape(note)}</p>' for note in notes),
-            f"<h2>What to do next</h2>\n{_list(steps)}",
-            "<h2>Lost leases</h2>" * bool(leases),
+            f"<h2>What to do next</h2>\n{_bullet_list(steps)}",
+            "<h2>Lost leases</h2>" if leases else "",
             *map(_lease_section, leases),
-            "<h2>Timeline and evidence</h2>" * bool(changes),
+            "<h2>Timeline and evidence</h2>" if changes else "",
             data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
-            *map(_section, changes),
-            "<h2>Warning signs</h2>" * bool(signs),
-            *(f"<h3>{escape(name)}</h3>{_list(texts)}" for name, texts in signs.items()),
+            *map(_change_section, changes),
+            "<h2>Warning signs</h2>" if signs else "",
+            *(f"<h3>{escape(name)}</h3>{_bullet_list(texts)}" for name, texts in signs.items()),
             "<h2>Input, settings and clocks</h2>",
             *(f"<p>{escape(remark)}</p>" for remark in remarks),
             "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock "
@@ -69,17 +70,17 @@ def report_of(
     )
 
 
-def _list(texts: Iterable[str]) -> str:
+def _bullet_list(texts: Iterable[str]) -> str:
     items = "".join(f"<li>{escape(text)}" for text in texts)
     return items and f"<ul>{items}</ul>"
 
 
-def _section(change: Change) -> str:
+def _change_section(change: Change) -> str:
     warning = change.failover_warning and f'<p class="note">{escape(change.failover_warning)}</p>'
     return (
         f'<section><h3>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
         f"{escape(change.title.replace(' -> ', ' → '))}</h3>\n"
-        f"<p>{escape(change.sentence)}</p>{warning}\n{_quoted(change.evidence)}</section>"
+        f"<p>{escape(change.sentence)}</p>{warning}\n{_evidence_table(change.evidence)}</section>"
     )
 
 
@@ -87,13 +88,14 @@ def _lease_section(loss: LeaseLoss) -> str:
     return (
         f'<section><h3>{loss.when} <span class="cause {loss.cause}">{loss.cause}</span> '
         f"{escape(loss.title)}</h3>\n<p>{escape(loss.sentence)} {escape(loss.etcd_sentence)}</p>\n"
-        f"{_quoted(loss.evidence, timed=bool(loss.at))}</section>"
+        f"{_evidence_table(loss.evidence, timed=bool(loss.at))}</section>"
     )
 
 
-def _quoted(evidence: Sequence[Evidence], timed: bool = True) -> str:
+def _evidence_table(evidence: Sequence[Evidence], timed: bool = True) -> str:
     rows = "".join(
-        f"<tr><td>{iso(line.at)[11:-1] * timed}<td>{escape(line.member)}<td>{escape(line.message)}"
+        f"<tr><td>{iso(line.at)[11:-1] if timed else ''}"
+        f"<td>{escape(line.member)}<td>{escape(line.message)}"
         for line in evidence
     )
     lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in evidence)

@@ -24,9 +24,9 @@ from electionlab.tools.logs.scan import Log
 #: The value of `Audit.system` if only controllers' logs were given.
 CONTROLLERS = "Kubernetes controllers"
 #: client-go's usual lease duration in seconds. The trouble that costs a lease lies within it.
-_LEASE = 15.0
+_USUAL_LEASE_S = 15.0
 #: A program may finish its work for this many seconds before it says "leader election lost".
-_SHUTDOWN = 45.0
+_MAX_SHUTDOWN_S = 45.0
 
 #: For each cause: the errors that show it, what happened, and what to do. The first match decides.
 _CAUSES = {
@@ -69,9 +69,9 @@ _CAUSES = {
     ),
 }
 #: Once the deadline has passed, the client's rate limiter fails every request, whatever the cause.
-_AFTERMATH = re.compile(r"rate limiter Wait|rate: Wait|context canceled")
+_ERROR_AFTER_DEADLINE = re.compile(r"rate limiter Wait|rate: Wait|context canceled")
 #: client-go and controller-runtime report an orderly shutdown in the words of a loss.
-_ORDERLY = re.compile(r"context canceled|after stop sequence was engaged")
+_ORDERLY_SHUTDOWN = re.compile(r"context canceled|after stop sequence was engaged")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -155,24 +155,31 @@ def lease_losses(
     for line in sorted((x for x in lines if x not in timeless), key=time_of):
         if line.kind == "acquired":
             acquired[line.lease].append(line)
-    found = [loss for file in files for one in _processes(file) for loss in _losses(one, timeless)]
-    # Overlapping files, such as a log and an export of it, hold the same loss twice.
-    unique = {(x.end.at, x.lease, x.timed or id(x)): x for x in sorted(found, key=_richness)}
-    losses = sorted(unique.values(), key=lambda loss: loss.end.at)
-    lost = [loss for loss in losses if not _ORDERLY.search(loss.end.text)]
-    notes = [
-        *_about_takeovers(acquired, losses),
-        *_notes(lines, len(lost), len(losses) - len(lost)),
+    found = [
+        loss
+        for file in files
+        for one in _split_by_process(file)
+        for loss in _find_losses(one, timeless)
     ]
-    doubt = "" if lost else _doubt(logs, lines)
-    return tuple(_explained(loss, acquired[loss.lease], etcd) for loss in lost), notes, doubt
+    # Overlapping files, such as a log and an export of it, hold the same loss twice.
+    unique = {
+        (x.end.at, x.lease, x.timed or id(x)): x for x in sorted(found, key=_amount_of_evidence)
+    }
+    losses = sorted(unique.values(), key=lambda loss: loss.end.at)
+    lost = [loss for loss in losses if not _ORDERLY_SHUTDOWN.search(loss.end.text)]
+    notes = [
+        *_notes_on_takeovers(acquired, losses),
+        *_notes_on_leases(lines, len(lost), len(losses) - len(lost)),
+    ]
+    doubt = "" if lost else _describe_doubt(logs, lines)
+    return tuple(_explain_loss(loss, acquired[loss.lease], etcd) for loss in lost), notes, doubt
 
 
-def _richness(loss: _Loss) -> int:
+def _amount_of_evidence(loss: _Loss) -> int:
     return len(loss.errors)
 
 
-def _processes(file: list[LeaseLine]) -> Iterator[list[LeaseLine]]:
+def _split_by_process(file: list[LeaseLine]) -> Iterator[list[LeaseLine]]:
     """Splits a file by source. A line without a time is sorted after the line before it."""
     sources: dict[str, list[LeaseLine]] = collections.defaultdict(list)
     before = next((line for line in file if math.isfinite(line.at)), None)
@@ -184,7 +191,7 @@ def _processes(file: list[LeaseLine]) -> Iterator[list[LeaseLine]]:
     return (sorted(lines, key=time_of) for lines in sources.values())
 
 
-def _losses(lines: list[LeaseLine], timeless: set[LeaseLine]) -> list[_Loss]:
+def _find_losses(lines: list[LeaseLine], timeless: set[LeaseLine]) -> list[_Loss]:
     """Finds the losses of one process, which may hold several leases and may be restarted."""
     losses: list[_Loss] = []
     errors: collections.deque[LeaseLine] = collections.deque(maxlen=100)
@@ -197,15 +204,15 @@ def _losses(lines: list[LeaseLine], timeless: set[LeaseLine]) -> list[_Loss]:
             began[line.lease] = line
             # A restart ends the last loss, but other electors of a dying process may still log.
             last = last if last and line.at - last.end.at < 1 else None
-        elif line.kind == "exits" and last and line.at - last.end.at < _SHUTDOWN:
+        elif line.kind == "exits" and last and line.at - last.end.at < _MAX_SHUTDOWN_S:
             last.exit = last.exit or (line if last.end.kind == "expired" else None)
         else:
             lease = line.lease or _only_lease(began, errors, line.at)
             if last and _is_cut_copy(line, last.end):
                 continue
             held = began[lease].at if lease in began else -math.inf
-            own = [e for e in errors if e.at >= held and _same(e.lease, lease)]
-            since = line.at - _window(own)
+            own = [e for e in errors if e.at >= held and _may_be_same_lease(e.lease, lease)]
+            since = line.at - _renewal_window_s(own)
             own = [error for error in own if error.at >= since]
             loss = _Loss(line, line not in timeless, lease, held, since, own)
             # The program's last words can overtake client-go's own line.
@@ -223,38 +230,42 @@ def _is_cut_copy(line: LeaseLine, whole: LeaseLine) -> bool:
 def _only_lease(began: dict[str, LeaseLine], errors: Sequence[LeaseLine], at: float) -> str:
     """Returns the lease that "leaderelection lost" must mean, or "" if there may be several."""
     held = {lease for lease, line in began.items() if line.kind == "acquired"}
-    names = held or {e.lease for e in errors if "/" in e.lease and e.at > at - _LEASE}
+    names = held or {e.lease for e in errors if "/" in e.lease and e.at > at - _USUAL_LEASE_S}
     return names.pop() if len(names) == 1 else ""
 
 
-def _same(named: str, lease: str) -> bool:
+def _may_be_same_lease(named: str, lease: str) -> bool:
     return not named or not lease or named in (lease, lease.partition("/")[2])
 
 
-def _window(errors: list[LeaseLine]) -> float:
+def _renewal_window_s(errors: list[LeaseLine]) -> float:
     """Returns for how many seconds before a loss the renewals may have failed.
 
     client-go gives each request half of the renew deadline, and that timeout shows in the URL.
     """
     hint = errors and re.search(r"\?timeout=(?:(\d{1,2})m)?(\d{1,3})[.\d]*s", errors[-1].text)
-    return max(_LEASE, 2 * (60 * int(hint[1] or 0) + int(hint[2])) + 5) if hint else _LEASE
+    return (
+        max(_USUAL_LEASE_S, 2 * (60 * int(hint[1] or 0) + int(hint[2])) + 5)
+        if hint
+        else _USUAL_LEASE_S
+    )
 
 
-def _cause_of(line: LeaseLine) -> str:
+def _cause_of_error(line: LeaseLine) -> str:
     return next(name for name, (shows, *_) in _CAUSES.items() if re.search(shows, line.message))
 
 
-def _cause(loss: _Loss) -> tuple[str, list[LeaseLine]]:
+def _cause_of_loss(loss: _Loss) -> tuple[str, list[LeaseLine]]:
     """Returns the cause of a loss, and the errors that show it."""
-    errors = [error for error in loss.errors if not _AFTERMATH.search(error.message)]
+    errors = [error for error in loss.errors if not _ERROR_AFTER_DEADLINE.search(error.message)]
     shown_by = collections.defaultdict(list)
     for error in errors:
-        shown_by[_cause_of(error)].append(error)
+        shown_by[_cause_of_error(error)].append(error)
     # A write that timed out may still take effect, and the next one then conflicts with it. So a
     # conflict shows a rival only if the requests after it did not fail. The last one does not
     # count, because the deadline cuts it off even if the API server is well.
     early = [error for error in errors if loss.end.at - error.at > 1] or errors
-    settled = early and _cause_of(early[-1]) == "taken"
+    settled = early and _cause_of_error(early[-1]) == "taken"
     if settled and (len(shown_by["taken"]) >= len(early) or loss.end.at - early[-1].at > 5):
         return "taken", shown_by["taken"]
     if known := [name for name in _CAUSES if shown_by[name] and name not in ("taken", "unknown")]:
@@ -266,10 +277,12 @@ def _cause(loss: _Loss) -> tuple[str, list[LeaseLine]]:
     return "unknown", loss.errors
 
 
-def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None) -> LeaseLoss:
-    end, (cause, errors) = loss.end, _cause(loss)
+def _explain_loss(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None) -> LeaseLoss:
+    end, (cause, errors) = loss.end, _cause_of_loss(loss)
     start = bisect.bisect(acquired, loss.since, key=time_of)
-    successor = next((x for x in acquired[start : start + 20] if _succeeds(x, loss)), None)
+    successor = next(
+        (x for x in acquired[start : start + 20] if _is_successors_line(x, loss)), None
+    )
     successor = successor if loss.timed else None
     if successor and successor.at < end.at and cause == "unknown":
         cause = "taken"
@@ -280,12 +293,19 @@ def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None)
     if successor:
         gap = successor.at - end.at
         when = f"{seconds(abs(gap))} {'later' if gap > 0 else 'before it gave up'}"
-        sentence += f" The lease was next acquired by {_who(successor)}, {when}."
+        sentence += f" The lease was next acquired by {_controller_name(successor)}, {when}."
     else:
         sentence += " These logs do not show who acquired it next."
     lines = dict.fromkeys(filter(None, [*errors[:1], *errors[-1:], end, loss.exit, successor]))
     evidence = [
-        Evidence(utc(x.at), _who(x), shown(x.file), x.line, shown(x.text, 8000), _short(x))
+        Evidence(
+            utc(x.at),
+            _controller_name(x),
+            shown(x.file),
+            x.line,
+            shown(x.text, 8000),
+            _without_url_path(x),
+        )
         for x in sorted(lines, key=time_of)
     ]
     kind, meanwhile, more = None, "", list[Evidence]()
@@ -295,7 +315,7 @@ def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None)
         kind, meanwhile = "not_covered", "Without a time, it cannot be compared with etcd's logs."
     return LeaseLoss(
         utc(end.at) if loss.timed else None,
-        _who(end),
+        _controller_name(end),
         shown(loss.lease) or None,
         cause,
         sentence,
@@ -305,7 +325,7 @@ def _explained(loss: _Loss, acquired: list[LeaseLine], etcd: EtcdHistory | None)
     )
 
 
-def _succeeds(acquired: LeaseLine, loss: _Loss) -> bool:
+def _is_successors_line(acquired: LeaseLine, loss: _Loss) -> bool:
     """Whether this line is not the loser's own, which a copied or rotated file may hold."""
     if acquired.at > loss.end.at:
         return True
@@ -314,16 +334,16 @@ def _succeeds(acquired: LeaseLine, loss: _Loss) -> bool:
     return acquired.source != loss.end.source
 
 
-def _short(line: LeaseLine) -> str:
+def _without_url_path(line: LeaseLine) -> str:
     """Returns the message without the path of its URL, which would crowd out the error."""
     return shown(re.sub(r'/apis?/[^\s"]+', "/…", line.message), 240)
 
 
-def _who(line: LeaseLine) -> str:
+def _controller_name(line: LeaseLine) -> str:
     return shown(line.source or os.path.basename(line.file), 80)
 
 
-def _doubt(logs: Sequence[Log], lines: list[LeaseLine]) -> str:
+def _describe_doubt(logs: Sequence[Log], lines: list[LeaseLine]) -> str:
     parts = []
     if count := len({(x.lease, x.at) for x in lines if x.kind == "acquired"}):
         parts.append(f"a lease was acquired {'once' if count == 1 else f'{count} times'}")
@@ -332,7 +352,7 @@ def _doubt(logs: Sequence[Log], lines: list[LeaseLine]) -> str:
     return " and ".join(parts)
 
 
-def _about_takeovers(acquired: dict[str, list[LeaseLine]], losses: list[_Loss]) -> Iterator[str]:
+def _notes_on_takeovers(acquired: dict[str, list[LeaseLine]], losses: list[_Loss]) -> Iterator[str]:
     """Yields a note if a lease was acquired again more often than its holders logged an end."""
     ends = collections.Counter(loss.lease for loss in losses)
     silent = {
@@ -350,7 +370,7 @@ def _about_takeovers(acquired: dict[str, list[LeaseLine]], losses: list[_Loss]) 
         )
 
 
-def _notes(lines: list[LeaseLine], lost: int, stops: int) -> Iterator[str]:
+def _notes_on_leases(lines: list[LeaseLine], lost: int, stops: int) -> Iterator[str]:
     if stops:
         yield f"Orderly shutdowns of a controller are not counted as lost leases ({stops} here)."
     if lost and (undated := [line for line in lines if line.klog and not line.dated]):
@@ -371,7 +391,7 @@ def headline_of(losses: Sequence[LeaseLoss], doubt: str = "") -> str:
     text = f"{CONTROLLERS}: {count} LOST ({', '.join(f'{n} {cause}' for cause, n in causes)})"
     for kind, words in (("disk", "etcd's disk stalled"), ("no_leader", "etcd had no leader")):
         if times := sum(loss.etcd == kind for loss in losses):
-            text += f"{f', {times}' * (len(losses) > 1)} while {words}"
+            text += f", {times} while {words}" if len(losses) > 1 else f" while {words}"
     return text
 
 

@@ -14,7 +14,7 @@ from electionlab.tools.audit.clocks import Clock
 from electionlab.tools.audit.members import mixed
 from electionlab.tools.audit.terms import ballot
 from electionlab.tools.audit.timeline import ClusterLog, EventIndex, seconds
-from electionlab.tools.logs.events import Format, LogEvent
+from electionlab.tools.logs.events import Format, Kind, LogEvent
 from electionlab.tools.logs.formats import ETCD, ZOOKEEPER
 from electionlab.tools.logs.lines import ZONE_STEP
 
@@ -25,21 +25,25 @@ _MAX_NORMAL_SKEW = 2
 def check_one_history(record: ClusterLog) -> None:
     """Raises a ValueError if two log lines disagree about who won a term, or when."""
     first: dict[int, LogEvent] = {}
-    for event in record.all("won"):
+    for event in record.all({Kind.WON}):
         other = first.setdefault(event.term, event)
         if event.term and (other.member != event.member or abs(other.at - event.at) > 1):
-            raise mixed(f"term {event.term} is won both at {_place(other)} and at {_place(event)}")
+            raise mixed(
+                f"term {event.term} is won both at {_file_and_line(other)} "
+                f"and at {_file_and_line(event)}"
+            )
     first.clear()
-    for event in record.all("follows") if record.form is ETCD else ():
+    for event in record.all({Kind.FOLLOWS}) if record.form is ETCD else ():
         if (other := first.setdefault(event.term, event)).peer != event.peer:
             raise mixed(
-                f"{_place(other)} and {_place(event)} name two leaders for term {event.term}"
+                f"{_file_and_line(other)} and {_file_and_line(event)} "
+                f"name two leaders for term {event.term}"
             )
     if record.form is ZOOKEEPER:
         _check_ballots(record)
 
 
-def _place(event: LogEvent) -> str:
+def _file_and_line(event: LogEvent) -> str:
     return f"{event.file}:{event.line}"
 
 
@@ -50,7 +54,7 @@ def _check_ballots(record: ClusterLog) -> None:
     So if their logs show different zxids for the same epochs, they belong to different clusters.
     """
     heard = {
-        member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
+        member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all({Kind.ASKED})]
         for member, log in record.logs.items()
     }
     # Each vote in `heard` is (sender, round, epoch, zxid). The low 32 bits of a zxid (transaction
@@ -74,7 +78,7 @@ def _check_ballots(record: ClusterLog) -> None:
 
 def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
     """Yields a warning if the logs suggest, but do not prove, two different clusters."""
-    facts = {member: _history(log, record.form) for member, log in record.logs.items()}
+    facts = {member: _elections_mentioned(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):
             yield (
@@ -91,15 +95,15 @@ def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[
             return
 
 
-def _history(log: EventIndex, form: Format) -> set[object]:
+def _elections_mentioned(log: EventIndex, form: Format) -> set[object]:
     """Returns the set of elections that one member's log mentions.
 
     An election has the same value in every member's set, so the sets can be intersected.
     """
     if form is ZOOKEEPER:
-        ballots = {ballot(event)[1:] for event in log.all("asked")}
+        ballots = {ballot(event)[1:] for event in log.all({Kind.ASKED})}
         # Leave out votes from epoch 0, because the first election looks the same in every cluster.
         return {vote for vote in ballots if vote[1]}
-    found = {(event.term, event.member) for event in log.all("won")}
-    found |= {(event.term, event.peer) for event in log.all("follows timeout")}
+    found = {(event.term, event.member) for event in log.all({Kind.WON})}
+    found |= {(event.term, event.peer) for event in log.all({Kind.FOLLOWS, Kind.TIMEOUT})}
     return {fact for fact in found if all(fact)}

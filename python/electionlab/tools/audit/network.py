@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from electionlab.tools.audit.incident import ALIVE, CLOSED, Incident, Verdict
 from electionlab.tools.audit.settings import settings_at
 from electionlab.tools.audit.timeline import seconds, time_of
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.events import ALL_KINDS, Kind, LogEvent
 from electionlab.tools.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 _Delays = list[tuple[LogEvent, float]]
@@ -23,20 +23,22 @@ def quorum_lost(case: Incident) -> Verdict | None:
     if not case.stepped_down():
         return None
     record = case.record
-    down = {member: sign for member in case.others if (sign := _down(case, member))}
-    stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
-    heard = case.own.all("asked heard", case.left, case.elected, case.new)
+    down = {member: sign for member in case.others if (sign := _evidence_of_downtime(case, member))}
+    stalled = {
+        m: sign for m in case.others if m not in down and (sign := _evidence_of_stall(case, m))
+    }
+    heard = case.own.all({Kind.ASKED, Kind.HEARD}, case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
         # Stalled followers are not the cause, because the old leader was still out of contact
         # during the election. After a stall, the followers would have reached it at once.
         stalled = {}
-    if stalled and _lagging(case):
+    if stalled and _evidence_of_slow_network(case):
         # These followers timed out late, so they seemed stalled. But the network was slow, and that
         # alone can explain the late timeouts.
         stalled = {}
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
-    syncing = [member for member, sign in stalled.items() if sign.kind == "fsync"]
+    syncing = [member for member, sign in stalled.items() if sign.kind == Kind.FSYNC]
     frozen = [member for member in stalled if member not in syncing]
     longest = seconds(max((stalled[member].span for member in syncing), default=0))
     groups = {
@@ -50,30 +52,33 @@ def quorum_lost(case: Incident) -> Verdict | None:
         if group
     ]
     text = f"{case.name} was well, but it had no quorum while {' and '.join(states)}"
-    closed = [e.at for e in case.own.all("link", case.left - 2.2 * case.timeout, case.left)]
+    closed = [e.at for e in case.own.all({Kind.LINK}, case.left - 2.2 * case.timeout, case.left)]
     began = closed[0] if closed and not stalled else None
     return Verdict("quorum", text, [case.exit, *down.values(), *stalled.values()], began)
 
 
-def _down(case: Incident, member: str) -> LogEvent | None:
+def _evidence_of_downtime(case: Incident, member: str) -> LogEvent | None:
     log, at = case.record.log(member), case.left
-    last = log.last("start stop died follows", before=at)
-    if last and last.kind in ("stop", "died"):
+    last = log.last({Kind.START, Kind.STOP, Kind.DIED, Kind.FOLLOWS}, before=at)
+    if last and last.kind in {Kind.STOP, Kind.DIED}:
         return last
-    if last and last.kind == "start" and last.at > max(at - case.timeout, case.since):
+    if last and last.kind == Kind.START and last.at > max(at - case.timeout, case.since):
         return last
     refusal = case.refusal(member, max(case.since, at - case.timeout), at + case.timeout)
-    restart = log.last("start", at - 30, case.elected + 30)
+    restart = log.last({Kind.START}, at - 30, case.elected + 30)
     if refusal and restart and case.form is HASHICORP and not was_left_out(case):
         # A refused connection and a restart show that the member was down, even if the clocks could
         # not be aligned.
         return restart
-    alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
+    alive = log.first(
+        {Kind.TIMEOUT, Kind.RETRY, Kind.ASKED, Kind.VOTED, Kind.BEHIND, Kind.FOLLOWS, Kind.START},
+        at - case.slack,
+    )
     if alive:
         suspicion = case.suspicions.get(member)
         outlived = suspicion and suspicion.at > at - case.timeout
         seen = alive.at < case.elected or refusal
-        return alive if alive.kind == "start" and seen and not outlived else None
+        return alive if alive.kind == Kind.START and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
         # The old leader was running, but connections to it were refused. The cause must be a
         # firewall. So a refused connection does not prove that `member` was down.
@@ -81,13 +86,13 @@ def _down(case: Incident, member: str) -> LogEvent | None:
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
 
-def _stalled(case: Incident, member: str) -> LogEvent | None:
+def _evidence_of_stall(case: Incident, member: str) -> LogEvent | None:
     """Returns a log line that shows that a follower was stalled, or None if there is none.
 
     A running follower times out soon after its leader has stepped down, so a much later timeout
     indicates a stall.
     """
-    if stall := case.stall(member, "fsync pause", case.left):
+    if stall := case.stall(member, {Kind.FSYNC, Kind.PAUSE}, case.left):
         return stall
     log = case.record.log(member)
     timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
@@ -99,7 +104,9 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
         return None
     if burst := _woke_with_backlog(case, member):
         return burst
-    woke = log.first("timeout retry higher behind start", case.left - case.slack)
+    woke = log.first(
+        {Kind.TIMEOUT, Kind.RETRY, Kind.HIGHER, Kind.BEHIND, Kind.START}, case.left - case.slack
+    )
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and suspicion and CLOSED.search(suspicion.detail):
         # The follower reported that its connection to the leader was closed. A running follower
@@ -107,7 +114,7 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
         # have stalled.
         limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
-    if case.form is not ETCD and log.first("asked", case.left, deadline):
+    if case.form is not ETCD and log.first({Kind.ASKED}, case.left, deadline):
         return None
     if min(woke.at if woke else case.elected, case.elected) > deadline:
         if woke and woke.at < case.elected + 3 * timeout:
@@ -129,13 +136,17 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
                 suspicion and suspicion.at < asked.at
             ):
                 return asked
-    elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
+    elif case.form is HASHICORP and not case.own.first({Kind.LINK}, case.left, case.elected):
         # When a paused follower resumes, it answers the leader and times out at almost the same
         # moment. So check whether the leader logged an answer within 30 ms of the follower's
         # timeout.
         after = case.left + 0.2 * case.timeout
-        answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
-        answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
+        answers = case.own.all({Kind.ABORTS}, after, case.elected + 0.1, member)[:1]
+        answers += (
+            case.own.all({Kind.PRE_VOTE, Kind.WON}, after, case.elected + 0.1)[:1]
+            if suspicion
+            else []
+        )
         timer = min(case.suspicions.values(), key=time_of, default=None)
         if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.03 for e in answers):
             return timer
@@ -157,13 +168,13 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
             yield late
 
 
-def _spread(case: Incident, late: _Delays) -> float:
+def _spread_of_arrivals(case: Incident, late: _Delays) -> float:
     """Returns the time between the first and the last late vote request, in election timeouts."""
     times = [event.at for event, _ in late] or [0.0]
     return (max(times) - min(times)) / case.timeout
 
 
-def _lagging(case: Incident) -> _Delays:
+def _evidence_of_slow_network(case: Incident) -> _Delays:
     """Returns the late vote requests that are evidence of a slow network.
 
     A link counts as slow only if it delivered requests late at several different times. A cut link
@@ -171,7 +182,7 @@ def _lagging(case: Incident) -> _Delays:
     """
     for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
         links = list(_late_requests(case, case.elected + timeouts * case.timeout))
-        again = [link for link in links if _spread(case, link) > 0.3]
+        again = [link for link in links if _spread_of_arrivals(case, link) > 0.3]
         if len(again) >= needed and any(
             link[0][0].at < case.elected + case.slack for link in links
         ):
@@ -186,7 +197,7 @@ def unevenly_late(case: Incident, sender: str) -> bool:
     heals.
     """
     firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
-    return _spread(case, firsts) > 0.3
+    return _spread_of_arrivals(case, firsts) > 0.3
 
 
 def late_senders(case: Incident) -> set[str]:
@@ -201,10 +212,10 @@ def _slow_rounds(case: Incident) -> _Delays:
     from the winner's log, so clock offsets do not matter.
     """
     log = case.record.log(case.new)
-    if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
+    if case.form is not HASHICORP or not (ran := log.last({Kind.CANDIDATE}, before=case.elected)):
         return []
-    steps = [ran, *log.all("pre_vote", ran.at, case.elected), case.won]
-    steps += log.all("reached backs_up", case.elected, case.elected + case.timeout)[:1]
+    steps = [ran, *log.all({Kind.PRE_VOTE}, ran.at, case.elected), case.won]
+    steps += log.all({Kind.REACHED, Kind.BACKS_UP}, case.elected, case.elected + case.timeout)[:1]
     lease = case.settings.lease or case.timeout
     rounds = ((b, b.at - a.at) for a, b in itertools.pairwise(steps))
     return [(event, took) for event, took in rounds if 0.2 * lease < took < 2 * lease]
@@ -212,24 +223,28 @@ def _slow_rounds(case: Incident) -> _Delays:
 
 def slow(case: Incident) -> Verdict | None:
     """Detects a network that kept delivering messages, but too slowly for the timeout."""
-    if case.record.all("link start", case.onset - case.timeout, case.elected):
+    if case.record.all({Kind.LINK, Kind.START}, case.onset - case.timeout, case.elected):
         return None
-    late = _lagging(case)
-    if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
+    late = _evidence_of_slow_network(case)
+    if (
+        not late
+        and case.stepped_down()
+        and _time_of_first_contact(case) < case.elected + 2 * case.timeout
+    ):
         late = [pair for link in _late_requests(case, case.elected) for pair in link]
-        if _spread(case, late) < 0.15 or case.won.coarse:
+        if _spread_of_arrivals(case, late) < 0.15 or case.won.coarse:
             # The vote requests do not show a slow network, so look for two other signs. Round trips
             # may have been slow during the election, or the leader may have logged several times
             # that a follower was silent for a short while.
             recent = max(case.since, case.left - 10 * case.timeout)
-            missed = case.own.all("silence", recent, case.left - case.timeout)
+            missed = case.own.all({Kind.SILENCE}, recent, case.left - case.timeout)
             briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
             late = rounds if len(rounds := _slow_rounds(case)) + briefly > 1 else []
     if not late:
         return None
     asked, delay = max(late, key=lambda pair: pair[1])
     known = case.settings.source != "assumed"
-    length = f" of {seconds(case.settings.lease or case.timeout)}" * known
+    length = f" of {seconds(case.settings.lease or case.timeout)}" if known else ""
     text = (
         f"Messages kept arriving but took {seconds(delay)} or more, so the timeout{length} is too "
         "short for this network"
@@ -239,7 +254,7 @@ def slow(case: Incident) -> Verdict | None:
 
 def cut(case: Incident) -> Verdict | None:
     """Detects a network cut between a running leader and its running followers."""
-    back = _back_in_touch(case)
+    back = _time_of_first_contact(case)
     side = [
         m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
     ]
@@ -249,10 +264,10 @@ def cut(case: Incident) -> Verdict | None:
     # may have healed long before the log shows a new contact.
     if case.form is not ETCD:
         end = min(end, case.elected)
-    heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
-    spoke = _first([case.prompt(case.old, m, end) for m in side])
+    heard = _earliest_event([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
+    spoke = _earliest_event([case.prompt(case.old, m, end) for m in side])
     left_out = was_left_out(case) and not case.own.first(
-        "heard", case.left, case.elected + case.slack
+        {Kind.HEARD}, case.left, case.elected + case.slack
     )
     evidence = [case.first_suspicion, case.exit]
     got_through = case.form is ZOOKEEPER and any(
@@ -268,12 +283,12 @@ def cut(case: Incident) -> Verdict | None:
     if not case.stepped_down():
         return _briefly_cut(case) if left_out and not heard else None
     deaf = left_out and not heard and (spoke or _kept_following(case))
-    if deaf or _unanswered(case, spoke) or _only_its_reads_failed(case):
+    if deaf or _answer_was_lost(case, spoke) or _only_its_reads_failed(case):
         text = f"The others still heard {case.name}, but their answers did not reach it"
         return Verdict("oneway", text, [*evidence, spoke])
     closed = case.closed()
     if case.form is ZOOKEEPER and closed and closed[0].at < case.left + case.slack:
-        errors = case.record.all("learner slow_ack", closed[0].at - 0.2, case.left + 0.1)
+        errors = case.record.all({Kind.LEARNER, Kind.SLOW_ACK}, closed[0].at - 0.2, case.left + 0.1)
         if errors and CLOSED.search(errors[0].detail) and closed[0].at < case.noticed + 0.1:
             text = f"The connections of {case.name} were reset while all members were running"
             return Verdict("isolated", text, [*evidence, errors[0]], closed[0].at)
@@ -302,19 +317,22 @@ def _received_while_unheard(case: Incident) -> LogEvent | None:
     logged = [member for member in case.others if member in case.record.logs]
     arrived = [e.at for m in logged for e, _ in case.deliveries(case.old, m, case.elected)]
     end = min(arrived, default=case.elected) - case.timeout
-    votes = case.own.all("asked", case.left + case.timeout, end)
+    votes = case.own.all({Kind.ASKED}, case.left + case.timeout, end)
     # A log that ends before the vote would not show that the old leader's votes arrived.
     return next(
-        (v for v in votes if v.peer in logged and case.record.log(v.peer).first("*", v.at)), None
+        (v for v in votes if v.peer in logged and case.record.log(v.peer).first(ALL_KINDS, v.at)),
+        None,
     )
 
 
-def _unanswered(case: Incident, request: LogEvent | None) -> bool:
+def _answer_was_lost(case: Incident, request: LogEvent | None) -> bool:
     """Whether a follower answered the old leader's vote request, but the answer never arrived."""
     if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
         return False
     end = request.at + case.timeout
-    received = case.own.all("asked answer heard higher", request.at - case.slack, end)
+    received = case.own.all(
+        {Kind.ASKED, Kind.ANSWER, Kind.HEARD, Kind.HIGHER}, request.at - case.slack, end
+    )
     return all(e.peer == case.old for e in received) and case.own.first(ALIVE, end) is not None
 
 
@@ -338,14 +356,14 @@ def _kept_following(case: Incident) -> bool:
     A follower times out about one election timeout after its last heartbeat. So the result is true
     if no follower timed out until about that long after the leader stepped down.
     """
-    requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
+    requests = case.record.all({Kind.ASKED}, case.left - 2 * case.timeout, case.elected)
     signs = [*case.suspicions.values(), *(event for event in requests if event.peer != case.old)]
     latest = case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
     sure = case.form is ETCD and case.settings.source != "assumed"
     return sure and bool(signs) and all(event.at > latest for event in signs)
 
 
-def _first(events: list[LogEvent | None]) -> LogEvent | None:
+def _earliest_event(events: list[LogEvent | None]) -> LogEvent | None:
     return min(filter(None, events), key=time_of, default=None)
 
 
@@ -354,7 +372,9 @@ def _sided_with_old(case: Incident, member: str) -> bool:
     if member == case.new:
         return False
     after = case.suspicions[member].at
-    joined = case.record.log(member).first("follows" if case.form is ETCD else "follower", after)
+    joined = case.record.log(member).first(
+        {Kind.FOLLOWS} if case.form is ETCD else {Kind.FOLLOWER}, after
+    )
     return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
 
 
@@ -365,10 +385,10 @@ def was_left_out(case: Incident) -> bool:
     # With hashicorp/raft, the winner logs both the election and the first contact. Both times come
     # from one clock, so no margin for clock errors is needed.
     slack = 0.05 if case.form is HASHICORP else case.slack
-    return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
+    return _time_of_first_contact(case) > case.elected + 0.2 * case.timeout + slack
 
 
-def _back_in_touch(case: Incident) -> float:
+def _time_of_first_contact(case: Incident) -> float:
     """Returns the time at which the old leader first had contact with the new leader again."""
     if case.new == case.old:
         return case.elected
@@ -377,15 +397,15 @@ def _back_in_touch(case: Incident) -> float:
         signs = [
             e
             for log in logs
-            for e in log.all("reached backs_up", case.elected, case.until, case.old)
+            for e in log.all({Kind.REACHED, Kind.BACKS_UP}, case.elected, case.until, case.old)
         ]
         contact = signs[0].at if signs else case.elected + case.timeout
-        if case.won.kind != "won" or case.record.has_gap(case.new, case.elected, contact):
+        if case.won.kind != Kind.WON or case.record.has_gap(case.new, case.elected, contact):
             # Only the winner's log shows when contact was restored, but that log is missing for
             # this election. Assume that the old leader was reachable at the time of the election.
             return case.elected
     else:
-        signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
+        signs = case.own.all({Kind.FOLLOWS, Kind.HIGHER}, case.noticed - case.slack, case.until)
     return signs[0].at if signs else case.until
 
 
@@ -401,14 +421,14 @@ def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent
         # leader must have missed earlier requests. The cut therefore blocked both directions, and
         # had healed by the time `heard` arrived.
         return None
-    if case.exited("no_quorum resigns") and case.form is not ETCD:
+    if case.exited({Kind.NO_QUORUM, Kind.RESIGNS}) and case.form is not ETCD:
         return case.exit if left_out else None
-    if case.exited("no_quorum") and heard.at < case.left:
+    if case.exited({Kind.NO_QUORUM}) and heard.at < case.left:
         return case.exit
-    answered = case.record.all("answer", heard.at - case.slack, case.elected, case.old)
+    answered = case.record.all({Kind.ANSWER}, heard.at - case.slack, case.elected, case.old)
     if case.form is not ETCD or answered:
         return None
-    if case.exited("no_quorum") and heard.at < case.left + case.timeout / 2:
+    if case.exited({Kind.NO_QUORUM}) and heard.at < case.left + case.timeout / 2:
         return case.exit
     return _broken_link(case)
 
@@ -421,15 +441,17 @@ def _broken_link(case: Incident) -> LogEvent | None:
     seconds of silence.
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
-    if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
+    if again := case.own.all({Kind.TIMEOUT}, case.elected + case.timeout, end, case.new):
         # The old leader later timed out while it followed the new leader. A separate fault caused
         # that timeout, so search only for errors from before that fault.
         end = again[0].at - case.timeout
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
-        then = [log.first("start stop reached", error.at - 0.5) for log in ends]
-        alone = {e.peer for e in ends[1].all("link", error.at - 0.3, error.at + 0.3)} <= {case.old}
-        if alone and not any(event and event.kind != "reached" for event in then):
+        then = [log.first({Kind.START, Kind.STOP, Kind.REACHED}, error.at - 0.5) for log in ends]
+        alone = {e.peer for e in ends[1].all({Kind.LINK}, error.at - 0.3, error.at + 0.3)} <= {
+            case.old
+        }
+        if alone and not any(event and event.kind != Kind.REACHED for event in then):
             return error
     return None
 
@@ -453,7 +475,7 @@ def _campaigned_unheard(case: Incident) -> bool:
     A request counts as missed unless it arrived within one timeout after its sender suspected the
     old leader.
     """
-    heard = case.own.all("asked", case.noticed - case.slack, case.elected)
+    heard = case.own.all({Kind.ASKED}, case.noticed - case.slack, case.elected)
     unheard = [
         member
         for member, suspicion in case.suspicions.items()
@@ -465,7 +487,7 @@ def _campaigned_unheard(case: Incident) -> bool:
 
 def _both_ends_timed_out(case: Incident) -> bool:
     """Whether a ZooKeeper leader and its followers logged read timeouts at about the same time."""
-    own = case.record.all("learner", case.left - case.timeout, case.left + case.slack)
+    own = case.record.all({Kind.LEARNER}, case.left - case.timeout, case.left + case.slack)
     theirs = [
         suspicion
         for suspicion in case.suspicions.values()
@@ -479,11 +501,13 @@ def _link_failed(case: Incident, member: str) -> bool:
     """Whether the leader's connection to a running follower broke or hung."""
     log = case.record.log(member)
     after, before = case.left - 2 * case.timeout, case.elected + 0.5 * case.timeout
-    if case.form is ZOOKEEPER or log.first("start stop", after - 5, before + 1):
+    if case.form is ZOOKEEPER or log.first({Kind.START, Kind.STOP}, after - 5, before + 1):
         return False
-    errors = case.own.all("link", after, before, member) + log.all("link", after, before, case.old)
+    errors = case.own.all({Kind.LINK}, after, before, member) + log.all(
+        {Kind.LINK}, after, before, case.old
+    )
     if any("reset" in event.detail for event in errors):
-        return log.first(ALIVE + " behind", case.left, before) is not None
-    alive = log.first("timeout asked", case.left, before)
-    answers = case.own.all("aborts", case.left - case.timeout, case.until, member)
+        return log.first(ALIVE | {Kind.BEHIND}, case.left, before) is not None
+    alive = log.first({Kind.TIMEOUT, Kind.ASKED}, case.left, before)
+    answers = case.own.all({Kind.ABORTS}, case.left - case.timeout, case.until, member)
     return bool(alive and answers and alive.at + 0.2 * case.timeout < answers[0].at)

@@ -26,7 +26,7 @@ WHERE_TO_LOOK = {
     "unknown": "the logs or metrics that the entry asks for",
 }
 #: The causes whose fault does not lie with the old leader.
-_ELSEWHERE = ("no_majority", "quorum", "disrupted", "timeout", "unknown")
+_CAUSES_OUTSIDE_LEADER = ("no_majority", "quorum", "disrupted", "timeout", "unknown")
 
 
 def next_steps(
@@ -50,10 +50,14 @@ def next_steps(
             "a deployment that restarts them all at once."
         )
     for cause in dict.fromkeys(change.cause for change in changes):
-        who = _names(c.from_ for c in changes if c.cause == cause and cause not in _ELSEWHERE)
+        who = _name_members(
+            c.from_ for c in changes if c.cause == cause and cause not in _CAUSES_OUTSIDE_LEADER
+        )
         yield f"For the cause {cause}{who and f' ({who})'}, check {WHERE_TO_LOOK[cause]}."
-    yield from _after_signs(changes, signs)
-    if changes and (missing := _names(member.name for member in members if not member.files)):
+    yield from _steps_for_signs(changes, signs)
+    if changes and (
+        missing := _name_members(member.name for member in members if not member.files)
+    ):
         yield f"Run the audit again with the logs of all members. It has none from {missing}."
     if guess and changes:
         yield (
@@ -67,7 +71,7 @@ def next_steps(
         )
 
 
-def _after_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Iterator[str]:
+def _steps_for_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Iterator[str]:
     """Yields the steps for the warning signs that no leader change accounts for."""
     open_signs = [sign for sign in signs if not _is_explained(sign, changes)]
 
@@ -78,22 +82,22 @@ def _after_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) -> Ite
         return {peer for sign in open_signs if sign.kind == kind for peer in sign.peers}
 
     slow = reporting("slow_sync")
-    if who := _names(slow):
+    if who := _name_members(slow):
         yield (
             f"Disk syncs were slow on {who}, so check {WHERE_TO_LOOK['disk']}. Writes stall "
             "while a majority waits for its disks, even if the leader stays."
         )
-    if who := _names(reporting("late_heartbeat") - slow):
+    if who := _name_members(reporting("late_heartbeat") - slow):
         yield f"Heartbeats were late on {who}, so check fsync latency and CPU limits."
-    if who := _names(reporting("pause")):
+    if who := _name_members(reporting("pause")):
         yield f"The process paused on {who}, so check {WHERE_TO_LOOK['paused']}."
     lost = peers("lost_peer")
-    if who := _names(lost):
+    if who := _name_members(lost):
         yield (
             f"Contact with {who} was lost. Unless a start or stop explains that, check "
             f"{WHERE_TO_LOOK['isolated']}."
         )
-    if who := _names(peers("rejected_vote") - lost):
+    if who := _name_members(peers("rejected_vote") - lost):
         yield (
             f"Vote requests from {who} were rejected. A member asks for votes when it misses the "
             "leader's heartbeats, so check the leader's load and the link to it."
@@ -117,6 +121,6 @@ def _is_explained(sign: WarningSign, changes: Sequence[Change]) -> bool:
     return all(any(belongs(at, change) for change in changes) for at in (sign.first, sign.last))
 
 
-def _names(names: Iterable[str | None]) -> str:
+def _name_members(names: Iterable[str | None]) -> str:
     known = sorted({name for name in names if name})
     return listed(known) if known else ""

@@ -17,7 +17,7 @@ from electionlab.tools.audit.files import LogFile, how_much_was_read
 from electionlab.tools.audit.html_report import report_of
 from electionlab.tools.audit.lease_losses import CONTROLLERS, LeaseLoss, headline_of
 from electionlab.tools.audit.outlook import NOTHING_READ
-from electionlab.tools.audit.timeline import seconds
+from electionlab.tools.audit.timeline import in_sentence, seconds
 from electionlab.tools.audit.to_trace import Views
 from electionlab.tools.audit.warning_signs import WarningSign, by_member
 from electionlab.traces.observed import ObservedTrace
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
 #: If there are more leader changes than this, the HTML report omits its plot, which would be
 #: unreadable.
-_MAX_DRAWN = 100
-_SOURCES = {
+_MAX_CHANGES_DRAWN = 100
+_TIMEOUT_SOURCES = {
     "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
 }  # fmt: skip
 
@@ -127,30 +127,23 @@ class Audit:
             "Election timeout: not in these logs, so durations that depend on it are left out. The "
             f"causes assume {timeout}; set it with --election-timeout."
             if self.settings_source == "assumed"
-            else f"Election timeout: {timeout} ({_SOURCES[self.settings_source]}).",
+            else f"Election timeout: {timeout} ({_TIMEOUT_SOURCES[self.settings_source]}).",
         ]
         if self.crash_failover_ms:
             low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
             found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
-        if (
-            len(
-                clocks := [
-                    f"{'server ' * m.name.isdecimal()}{m.name} {m.clock}"
-                    for m in self.members
-                    if m.files
-                ]
-            )
-            > 1
-        ):
+        if len(clocks := [f"{in_sentence(m.name)} {m.clock}" for m in self.members if m.files]) > 1:
             found.append(f"Clock offsets: {', '.join(clocks)}.")
         return found
 
     def __str__(self) -> str:
         about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
         head = "\n".join(line for text in about for line in wrapped(text, ""))
-        return "\n\n".join([head, *map(str, (*self.lease_losses, *self.changes)), *self._ending()])
+        return "\n\n".join(
+            [head, *map(str, (*self.lease_losses, *self.changes)), *self._describe_ending()]
+        )
 
-    def _ending(self) -> Iterator[str]:
+    def _describe_ending(self) -> Iterator[str]:
         if signs := by_member(self.warning_signs, self.members):
             rows = (f"{name}: {text}" for name, texts in signs.items() for text in texts)
             yield _bullets("Warning signs:", rows)
@@ -182,7 +175,7 @@ class Audit:
         return frame.assign(at=pd.to_datetime(frame["at"].mask(undated), utc=True))
 
     @property
-    def _roles(self) -> Views:
+    def _require_views(self) -> Views:
         if not self._views:
             raise ValueError("a trace or plot needs a cluster's logs, but these are controllers'")
         return self._views
@@ -190,12 +183,12 @@ class Audit:
     @property
     def trace(self) -> ObservedTrace:
         """A trace of the members' roles that covers all leader changes."""
-        return self._roles.trace(0, len(self.changes) - 1)
+        return self._require_views.trace(0, len(self.changes) - 1)
 
     def trace_of(self, change: int) -> ObservedTrace:
         """Returns the trace around one leader change, given by its index in `changes`."""
         index = whole_number("change", change, 0, len(self.changes) - 1)
-        return self._roles.trace(index, index)
+        return self._require_views.trace(index, index)
 
     def plot(
         self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
@@ -228,7 +221,7 @@ class Audit:
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes the audit as one HTML page without scripts, for use in an incident report."""
         png = b""
-        if 0 < len(self.changes) <= _MAX_DRAWN and importlib.util.find_spec("matplotlib"):
+        if 0 < len(self.changes) <= _MAX_CHANGES_DRAWN and importlib.util.find_spec("matplotlib"):
             from electionlab.tools.audit.plot import png_of
 
             png = png_of(self.plot, len(self.members))

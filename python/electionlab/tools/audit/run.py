@@ -34,7 +34,7 @@ from electionlab.tools.audit.terms import Term, complete, terms_of
 from electionlab.tools.audit.timeline import ClusterLog, seconds, time_of
 from electionlab.tools.audit.to_trace import Views
 from electionlab.tools.audit.warning_signs import warning_signs
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.events import Kind, LogEvent
 from electionlab.tools.logs.formats import ETCD, ZOOKEEPER
 from electionlab.tools.logs.lines import utc
 
@@ -86,7 +86,7 @@ def audit(
         )
     )
     size = None if members is None else whole_number("members", members, 1, MAX_MEMBERS)
-    every, files, about_files = read_logs(_paths(paths, example))
+    every, files, about_files = read_logs(_read_paths(paths, example))
     if not (logs := of_servers(every)):
         return audit_of_controllers(every, files, about_files)
     record = record_of(logs)
@@ -99,19 +99,21 @@ def audit(
     # Do not report gaps in the logs if any line has an unknown author, or if repeated lines were
     # dropped during reading. In both cases, a complete file could appear to have gaps.
     if not (record.unattributed.events or any(log.thinned for log in logs)):
-        record.notes += _about_gaps(record)
+        record.notes += _notes_on_gaps(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
     cases = list(_incidents(record, terms, settings, clocks))
-    cases += list(_losses(record, terms, [case for case, _ in cases], settings, clocks))
+    cases += list(
+        _incidents_without_election(record, terms, [case for case, _ in cases], settings, clocks)
+    )
     if any(case.loss or not case.won.term for case, _ in cases):
         cases.sort(key=lambda pair: (pair[0].loss or pair[0].won).at)
     lost = cases[-1][0].loss if cases else None
     search = leaderless_at_end(record, lost.at if lost else None, settings.timeout)
     leaders = [term.leader for term in terms if term.leader]
     expected = expected_failover(record.form, settings, record.size)
-    listed = tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members)
-    changes = tuple(itertools.starmap(_change, cases))
+    listed = tuple(_describe_member(record, m, clocks.get(m, Clock())) for m in record.members)
+    changes = tuple(itertools.starmap(_describe_change, cases))
     signs = tuple(warning_signs(record, logs))
     result = Audit(
         system=record.form.name,
@@ -127,9 +129,9 @@ def audit(
         notes=(
             *about_files,
             *record.notes,
-            *_about_logs(record, size),
-            *_about_terms(record, terms),
-            *_about_end(search),
+            *_notes_on_logs(record, size),
+            *_notes_on_terms(record, terms),
+            *_notes_on_end(search),
         ),
         leaderless=search,
         doubt="" if cases else doubt_about_calm(record, leaders),
@@ -140,7 +142,7 @@ def audit(
     return with_lease_losses(result, record, every)
 
 
-def _paths(paths: Paths, example: bool) -> dict[str, Path]:
+def _read_paths(paths: Paths, example: bool) -> dict[str, Path]:
     several = isinstance(paths, Iterable) and not isinstance(paths, (str, bytes))
     given = [path_of("paths", path) for path in (paths if several else [paths])]  # type: ignore[union-attr]
     if example:
@@ -170,7 +172,7 @@ def _incidents(
                 yield case, with_outage_of_all(case, judge(case))
 
 
-def _losses(
+def _incidents_without_election(
     record: ClusterLog,
     terms: list[Term],
     listed: list[Incident],
@@ -185,14 +187,14 @@ def _losses(
         end = end_of(record, loss, limit, settings.timeout)
         span = (loss.since, limit)
         error = clocks.get(loss.leader, Clock()).error(*span)
-        first = loss.lines[0] if end.kind == "end" else None
+        first = loss.lines[0] if end.kind == Kind.END else None
         case = Incident(
             record, Term(loss.term, loss.leader, None), end, span, settings, error, first
         )
         yield case, judge(case)
 
 
-def _change(case: Incident, verdict: Verdict) -> Change:
+def _describe_change(case: Incident, verdict: Verdict) -> Change:
     record, took = case.record, case.elected - case.failed_at(verdict)
     split = case.split_votes()
     sentence = verdict.text
@@ -200,12 +202,12 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         terms = sorted({event.term for event in split})
         where = f"term {terms[0]}" if len(terms) == 1 else f"{len(terms)} terms"
         sentence += f"; split votes in {where} prolonged the election"
-    if barred := record.all("non_voter", case.elected - took, case.elected)[:1]:
+    if barred := record.all({Kind.NON_VOTER}, case.elected - took, case.elected)[:1]:
         sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
     warning = ""
     expected = expected_failover(record.form, case.settings, record.size)
     waited = verdict.cause == "quorum" or verdict.restarts
-    timed = _is_timed(case, verdict) and not case.loss and _shows_failure(case, verdict)
+    timed = _failure_is_timed(case, verdict) and not case.loss and _shows_failure(case, verdict)
     if timed and expected and took > 1.15 * expected[1] + case.slack and not waited:
         warning = (
             "With your settings an election after a crash takes "
@@ -225,7 +227,7 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         estimated=verdict.began is None or case.won.coarse,
         cause=verdict.cause,
         sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
-        evidence=tuple(_evidence(record, e) for e in sorted(lines.values(), key=time_of)),
+        evidence=tuple(_quote_event(record, e) for e in sorted(lines.values(), key=time_of)),
         failover_warning=warning,
         all_down=bool(verdict.restarts),
     )
@@ -237,7 +239,7 @@ def _shows_failure(case: Incident, verdict: Verdict) -> bool:
     return bool(case.old or noticed or verdict.began is not None)
 
 
-def _is_timed(case: Incident, verdict: Verdict) -> bool:
+def _failure_is_timed(case: Incident, verdict: Verdict) -> bool:
     """Whether the logs show when the old leader failed, without the help of a guessed timeout."""
     if case.settings.source != "assumed" or not verdict.timed:
         return verdict.timed
@@ -254,7 +256,7 @@ def _is_timed(case: Incident, verdict: Verdict) -> bool:
     return abs(other.failed_at(second) - case.failed_at(verdict)) < 0.05
 
 
-def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
+def _quote_event(record: ClusterLog, event: LogEvent) -> Evidence:
     return Evidence(
         utc(event.at),
         record.name(event.member),
@@ -265,16 +267,16 @@ def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
     )
 
 
-def _member(record: ClusterLog, member: str, clock: Clock) -> Member:
+def _describe_member(record: ClusterLog, member: str, clock: Clock) -> Member:
     files = tuple(map(shown, dict.fromkeys(event.file for event in record.log(member).events)))
     low, high = (round(x * 1e3) if math.isfinite(x) else None for x in (clock.low, clock.high))
     offset = None if low is None and high is None else round(clock.ahead * 1e3)
     return Member(record.name(member), shown(member), files, offset, (low, high))
 
 
-def _about_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
+def _notes_on_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
-    stated = given_size or record.all("voters")
+    stated = given_size or record.all({Kind.VOTERS})
     if not record.logs and not record.unattributed.events:
         yield (
             "No line about an election could be read, so changes may have been missed. The servers "
@@ -294,9 +296,9 @@ def _about_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
             else f"{count} of {record.size} members"
         )
         yield f"Log lines are missing from {who}, so some causes may be unknown."
-    if record.unattributed.first("won late fsync silence"):
+    if record.unattributed.first({Kind.WON, Kind.LATE, Kind.FSYNC, Kind.SILENCE}):
         yield "Some lines do not say who wrote them. One file per member gives better results."
-    roles = record.all("follower candidate")
+    roles = record.all({Kind.FOLLOWER, Kind.CANDIDATE})
     if any(event.coarse for event in roles):
         hint = " etcd logs milliseconds with --logger=zap." if record.form is ETCD else ""
         yield f"The logs give times in whole seconds, so durations are rough.{hint}"
@@ -304,14 +306,14 @@ def _about_logs(record: ClusterLog, given_size: int | None) -> Iterator[str]:
         yield "The logs name no time zone, so their times are taken as UTC."
 
 
-def _about_gaps(record: ClusterLog) -> Iterator[str]:
+def _notes_on_gaps(record: ClusterLog) -> Iterator[str]:
     for member, gaps in record.gaps.items():
         if inner := [gap for gap in gaps if math.isfinite(gap[0])]:
             start, end = (iso(utc(at)) for at in min(inner))
             yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
-def _about_end(search: Leaderless | None) -> Iterator[str]:
+def _notes_on_end(search: Leaderless | None) -> Iterator[str]:
     if search:
         text = f"When the logs end, {search.who} still had no leader, since {iso(search.since)}."
         if not search.certain:
@@ -319,8 +321,8 @@ def _about_end(search: Leaderless | None) -> Iterator[str]:
         yield text
 
 
-def _about_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
+def _notes_on_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
     if unseen := [term for term in terms[1:] if not term.began]:
         which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
-        more = f" and {len(unseen) - 10} more" * (len(unseen) > 10)
+        more = f" and {len(unseen) - 10} more" if len(unseen) > 10 else ""
         yield f"Some elections are not listed, because the winner's log lacks them: {which}{more}."

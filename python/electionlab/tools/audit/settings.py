@@ -13,7 +13,7 @@ import numpy as np
 from electionlab.protocols.presets import presets
 from electionlab.sweeps.failover import simulate_failovers
 from electionlab.tools.audit.timeline import ClusterLog
-from electionlab.tools.logs.events import Format
+from electionlab.tools.logs.events import Format, Kind
 from electionlab.tools.logs.formats import ETCD, HASHICORP
 
 _TRIALS = 400
@@ -47,21 +47,24 @@ def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | No
     default is used.
     """
 
-    def logged(kind: str) -> float:
-        values = [value for e in record.all(kind) if (value := e.span or min(e.term, 1e7))]
+    def logged(kind: Kind) -> float:
+        values = [value for e in record.all({kind}) if (value := e.span or min(e.term, 1e7))]
         return statistics.mode(values) if values else 0.0
 
     if record.form is ETCD:
-        pre_vote = any(event.detail for event in record.all("candidate"))
-        stated, beat = logged("election"), heartbeat or logged("heartbeat")
+        pre_vote = any(event.detail for event in record.all({Kind.CANDIDATE}))
+        stated, beat = logged(Kind.ELECTION), heartbeat or logged(Kind.HEARTBEAT)
         # k3s starts its embedded etcd with five times etcd's default intervals.
-        k3s = any(" k3s[" in event.source for event in record.all("follower candidate fsync")[:9])
+        k3s = any(
+            " k3s[" in event.source
+            for event in record.all({Kind.FOLLOWER, Kind.CANDIDATE, Kind.FSYNC})[:9]
+        )
         wait = timeout or stated or 10 * (beat or (0.5 if k3s else 0.1))
         found = Settings(wait, beat or wait / 10, "logged" if stated else "assumed", pre_vote)
     elif record.form is HASHICORP:
-        found = _hashicorp(record, timeout)
+        found = _infer_hashicorp_settings(record, timeout)
     else:
-        tick, limit = heartbeat or logged("tick") / 1000 or 2.0, logged("sync_limit")
+        tick, limit = heartbeat or logged(Kind.TICK) / 1000 or 2.0, logged(Kind.SYNC_LIMIT)
         found = Settings(tick * (limit or 5), tick, "logged" if limit else "assumed")
     if timeout:
         found = dataclasses.replace(found, timeout=timeout, source="given")
@@ -74,7 +77,9 @@ def settings_at(record: ClusterLog, common: Settings, member: str, at: float) ->
     Returns the cluster-wide settings ``common`` if the member logged none, or if the user gave the
     timeout.
     """
-    timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
+    timeout, beat = (
+        record.log(member).last({kind}, before=at) for kind in (Kind.ELECTION, Kind.HEARTBEAT)
+    )
     if timeout and beat and timeout.span and beat.span and common.source != "given":
         return dataclasses.replace(common, timeout=timeout.span, heartbeat=beat.span)
     return common
@@ -87,32 +92,33 @@ def timer_lengths(record: ClusterLog, member: str, after: float, before: float) 
     """
     log = record.log(member)
     pairs = (
-        (log.last("candidate pre_vote", after, e.at), e) for e in log.all("retry", after, before)
+        (log.last({Kind.CANDIDATE, Kind.PRE_VOTE}, after, e.at), e)
+        for e in log.all({Kind.RETRY}, after, before)
     )
     return [end.at - began.at for began, end in pairs if began]
 
 
-def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
+def _infer_hashicorp_settings(record: ClusterLog, given: float | None) -> Settings:
     """Infers hashicorp/raft's timeout settings from the timing of its log lines.
 
     The settings have to be inferred because Consul and Nomad do not log them. Only Vault does.
     """
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():
-        for timeout in log.all("timeout")[:10]:
-            if not timeout.peer and (began := log.last("follower", before=timeout.at)):
+        for timeout in log.all({Kind.TIMEOUT})[:10]:
+            if not timeout.peer and (began := log.last({Kind.FOLLOWER}, before=timeout.at)):
                 waits.append(timeout.at - began.at)
     typical = statistics.median_low(waits) if waits else 0.0
     # Estimate the lease timeout, which is how long a leader waits for answers from a majority. When
     # a follower has been silent for longer than this timeout, the leader logs the length of the
     # silence. The logged lengths are therefore just above the timeout.
-    spans = [event.span for event in record.all("silence") if event.span > 0.04]
+    spans = [event.span for event in record.all({Kind.SILENCE}) if event.span > 0.04]
     round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
     lease = min(statistics.multimode(round_ones), default=0.0)
     if round_ones.count(lease) < 3 and (lease > min([*spans, given or typical or 5]) + 0.001):
         lease = 0.0
     stated = re.search(
-        r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all("lease"))
+        r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all({Kind.LEASE}))
     )
     if stated:
         lease = int(stated[1]) / 1e9
@@ -120,7 +126,9 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
     fits = next((t for t in choices if t and t <= typical <= 2.1 * t), 0.0)
     wait = given or (2 * lease if stated or (lease and fits > 2 * lease) else fits or 2 * lease)
     source = "logged" if stated else "inferred" if wait else "assumed"
-    return Settings(wait or 1.0, (wait or 1.0) / 10, source, bool(record.all("pre_vote")), lease)
+    return Settings(
+        wait or 1.0, (wait or 1.0) / 10, source, bool(record.all({Kind.PRE_VOTE})), lease
+    )
 
 
 @functools.lru_cache(maxsize=16)

@@ -8,13 +8,14 @@ import dataclasses
 import math
 import operator
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 
 from electionlab._util.untrusted import shown
-from electionlab.tools.logs.events import Format, LogEvent
+from electionlab.tools.logs.events import ALL_KINDS, Format, Kind, LogEvent
 
 time_of = operator.attrgetter("at")
-_ID = re.compile(r"[0-9a-f-]{12,36}")
+_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
+_MEMBER_ID = re.compile(r"[0-9a-f-]{12,36}")
 _CLUTTER = re.compile(
     r"^.{0,200}?(?:@\d+\] -|raft:|INFO:|WARN:| [IWEN] \|) +| \[logterm[^\]]{0,90}\]"
     r"| \w+=\{'Restore\S+ \w+\}|, message format version.*| servers=.*|^ +"
@@ -24,39 +25,47 @@ _CLUTTER = re.compile(
 class EventIndex:
     """A list of log events that can be searched by kind and time.
 
-    In the methods, ``kinds`` is a space-separated list of kinds, and the bounds ``after`` and
-    ``before`` are exclusive.
+    In the methods, the bounds ``after`` and ``before`` are exclusive. If a search for some kinds
+    finds events with the same time, they come in the order in which `Kind` lists their kinds.
     """
 
     def __init__(self, events: Iterable[LogEvent] = ()) -> None:
         self.events = sorted(events, key=time_of)
-        self._kinds: dict[str, list[LogEvent]] = collections.defaultdict(list, {"*": self.events})
+        self._by_kind: dict[Kind, list[LogEvent]] = collections.defaultdict(list)
         for event in self.events:
-            self._kinds[event.kind].append(event)
+            self._by_kind[event.kind].append(event)
 
     def all(
-        self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
+        self, kinds: Set[Kind], after: float = -math.inf, before: float = math.inf, peer: str = ""
     ) -> list[LogEvent]:
-        """Returns the events of these kinds ("*" for all), optionally only those about ``peer``."""
-        found = self._slices(kinds, after, before, slice(None))
+        """Returns the events of these kinds, optionally only those about ``peer``."""
+        found = self._events_between(kinds, after, before, slice(None))
         return sorted((e for e in found if not peer or e.peer == peer), key=time_of)
 
     def first(
-        self, kinds: str, after: float = -math.inf, before: float = math.inf
+        self, kinds: Set[Kind], after: float = -math.inf, before: float = math.inf
     ) -> LogEvent | None:
         """Returns the first event of these kinds between the two times, or None."""
-        return min(self._slices(kinds, after, before, slice(1)), key=time_of, default=None)
+        return min(self._events_between(kinds, after, before, slice(1)), key=time_of, default=None)
 
     def last(
-        self, kinds: str, after: float = -math.inf, before: float = math.inf
+        self, kinds: Set[Kind], after: float = -math.inf, before: float = math.inf
     ) -> LogEvent | None:
         """Returns the last event of these kinds between the two times, or None."""
-        return max(self._slices(kinds, after, before, slice(-1, None)), key=time_of, default=None)
+        return max(
+            self._events_between(kinds, after, before, slice(-1, None)), key=time_of, default=None
+        )
 
-    def _slices(self, kinds: str, after: float, before: float, part: slice) -> list[LogEvent]:
+    def _events_between(
+        self, kinds: Set[Kind], after: float, before: float, part: slice
+    ) -> list[LogEvent]:
         found: list[LogEvent] = []
-        for kind in kinds.split():
-            if events := self._kinds[kind]:
+        if kinds is ALL_KINDS:
+            lists = [self.events]
+        else:
+            lists = [self._by_kind[kind] for kind in sorted(kinds, key=_RANKS.__getitem__)]
+        for events in lists:
+            if events:
                 low = bisect.bisect_right(events, after, key=time_of)
                 places = range(low, bisect.bisect_left(events, before, key=time_of))[part]
                 found += events[places.start : places.stop]
@@ -94,7 +103,7 @@ class ClusterLog:
         return self.logs.get(member) or EventIndex()
 
     def all(
-        self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
+        self, kinds: Set[Kind], after: float = -math.inf, before: float = math.inf, peer: str = ""
     ) -> list[LogEvent]:
         """Returns the events of these kinds from all logs together, sorted by time."""
         logs = (*self.logs.values(), self.unattributed)
@@ -114,13 +123,18 @@ class ClusterLog:
         Boilerplate is removed, and control characters are escaped.
         """
         text = _CLUTTER.sub("", self.form.message(event))
-        return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)
+        return shown(_MEMBER_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)
 
     def called(self, *members: str) -> str:
         """Formats the names of some members for a sentence, such as "server 1 and server 2"."""
         names = sorted({self.name(member) or "the old leader" for member in members})
-        *rest, last = (f"server {name}" if name.isdecimal() else name for name in names)
+        *rest, last = map(in_sentence, names)
         return f"{', '.join(rest)} and {last}" if rest else last
+
+
+def in_sentence(name: str) -> str:
+    """Returns a member's name for a sentence, in which a bare number becomes "server 1"."""
+    return f"server {name}" if name.isdecimal() else name
 
 
 def seconds(span: float) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from electionlab.tools.audit.all_down import RUNNING
 from electionlab.tools.audit.incident import Incident, Verdict
 from electionlab.tools.audit.timeline import ClusterLog, time_of
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.events import ALL_KINDS, Kind, LogEvent
 from electionlab.tools.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.tools.logs.roles import RoleObservation, observation_of
 from electionlab.traces.observed import ObservedTrace, Recorder
@@ -16,8 +16,8 @@ from electionlab.traces.observed import ObservedTrace, Recorder
 #: Follows the name of a member whose log was not given.
 NO_LOG = " (no log)"
 _PROTOCOLS = {ETCD: "raft", HASHICORP: "raft", ZOOKEEPER: "zab"}
-_AWAY = {"crash": "down", "pause": "paused", "resume": "", "start": ""}
-_MESSAGES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
+_ABSENCE_AFTER = {Kind.CRASH: "down", Kind.PAUSE: "paused", Kind.RESUME: "", Kind.START: ""}
+_MESSAGE_NAMES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,16 +37,19 @@ class Views:
         for case, _ in cases:
             times += [case.elected, min(case.left, case.until, case.elected + 3 * case.timeout)]
         if cases and last == len(self.cases) - 1 and cases[-1][0].loss:
-            times += [event.at for event in record.all("timeout retry candidate", max(times))[-1:]]
-        times = times or [event.at for event in record.all("*")] or [0.0]
+            times += [
+                event.at
+                for event in record.all({Kind.TIMEOUT, Kind.RETRY, Kind.CANDIDATE}, max(times))[-1:]
+            ]
+        times = times or [event.at for event in record.all(ALL_KINDS)] or [0.0]
         margin = cases[0][0].timeout if cases else 1.0
         start = min(times) - margin
         recorder = Recorder(
             _PROTOCOLS[record.form],
             max(1, len(record.members)),
             {"server": record.form.name, "began": start},
-            messages=_MESSAGES.values(),
-            names=[record.called(m) + NO_LOG * (m not in record.logs) for m in record.members],
+            messages=_MESSAGE_NAMES.values(),
+            names=[record.called(m) + ("" if m in record.logs else NO_LOG) for m in record.members],
         )
         nodes = {member: node for node, member in enumerate(record.members, start=1)}
         for member in record.members:
@@ -55,58 +58,67 @@ class Views:
         for _, verdict in cases:
             for event in verdict.evidence:
                 if event and event.member and event.at > start:
-                    at, text = _ns(event.at - start), f"logs: {record.short_text(event)}"
+                    at, text = (
+                        _to_nanoseconds(event.at - start),
+                        f"logs: {record.short_text(event)}",
+                    )
                     recorder.add(at, "note", node=nodes[event.member], text=text)
-        return recorder.trace(_ns(max(times) + margin - start))
+        return recorder.trace(_to_nanoseconds(max(times) + margin - start))
 
-    def _deduced(self, member: str) -> Iterator[LogEvent]:
+    def _deduce_events(self, member: str) -> Iterator[LogEvent]:
         """Deduces events for one member from the leader changes, and yields them.
 
         An example is a crash, which the member's own log does not show.
         """
-        for joins in self.record.log(member).all("joins"):
-            yield LogEvent("follower", joins.at)
+        for joins in self.record.log(member).all({Kind.JOINS}):
+            yield LogEvent(Kind.FOLLOWER, joins.at)
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if any(start.member == member for start in verdict.restarts):
                 last = self.record.log(member).last(RUNNING, before=verdict.restarts[0].at)
-                yield LogEvent("crash", max(failed, last.at + 1e-6 if last else failed))
+                yield LogEvent(Kind.CRASH, max(failed, last.at + 1e-6 if last else failed))
             if member == case.new:
-                yield LogEvent("leader", case.elected, term=case.won.term)
+                yield LogEvent(Kind.LEADER, case.elected, term=case.won.term)
             if member == case.old:
-                yield LogEvent("leader", max(case.since, 0.0), term=case.term)
+                yield LogEvent(Kind.LEADER, max(case.since, 0.0), term=case.term)
                 if case.elected - case.slack < case.left < case.elected + case.slack:
                     # The old leader stepped down so close to the election that clock errors hide
                     # which came first. Show it stepping down first, because the logs do not prove
                     # that there were two leaders at once.
-                    yield LogEvent("follower", case.elected - 1e-5)
+                    yield LogEvent(Kind.FOLLOWER, case.elected - 1e-5)
                 if verdict.cause == "paused":
-                    yield LogEvent("follower", failed + 1e-6)
-                    yield from (LogEvent("pause", failed), LogEvent("resume", case.left - 1e-6))
-                elif verdict.cause in ("killed", "stopped") or case.exited("start died"):
-                    yield LogEvent("crash", failed)
+                    yield LogEvent(Kind.FOLLOWER, failed + 1e-6)
+                    yield from (
+                        LogEvent(Kind.PAUSE, failed),
+                        LogEvent(Kind.RESUME, case.left - 1e-6),
+                    )
+                elif verdict.cause in ("killed", "stopped") or case.exited({Kind.START, Kind.DIED}):
+                    yield LogEvent(Kind.CRASH, failed)
                 elif not case.exit:
-                    yield LogEvent("follower", min(failed, case.loss.at) if case.loss else failed)
+                    yield LogEvent(
+                        Kind.FOLLOWER, min(failed, case.loss.at) if case.loss else failed
+                    )
             elif verdict.cause == "quorum" and any(
-                e and (e.member, e.kind) == (member, "start") and e.at > failed
+                e and (e.member, e.kind) == (member, Kind.START) and e.at > failed
                 for e in verdict.evidence
             ):
-                yield LogEvent("crash", failed)
+                yield LogEvent(Kind.CRASH, failed)
 
     def _add_roles(
         self, recorder: Recorder, nodes: dict[str, int], member: str, start: float
     ) -> None:
         node, away, view = nodes[member], "", RoleObservation(0, "follower", 0, 0)
-        logged = [event for event in self.record.log(member).events if event.kind != "pause"]
+        logged = [event for event in self.record.log(member).events if event.kind != Kind.PAUSE]
         views = {0: (view.role, 0, 0)}
-        for event in sorted([*logged, *self._deduced(member)], key=time_of):
-            at = _ns(event.at - start)
-            kind = "start" if away == "down" and event.kind == "leader" else event.kind
-            if _AWAY.get(kind, away) != away:
-                away = _AWAY[kind]
+        for event in sorted([*logged, *self._deduce_events(member)], key=time_of):
+            at = _to_nanoseconds(event.at - start)
+            kind = Kind.START if away == "down" and event.kind == Kind.LEADER else event.kind
+            if _ABSENCE_AFTER.get(kind, away) != away:
+                away = _ABSENCE_AFTER[kind]
                 if at:
-                    recorder.add(at, "action", node=node, action=kind.replace("start", "restart"))
-            if kind == "start":
+                    action = "restart" if kind == Kind.START else kind.value
+                    recorder.add(at, "action", node=node, action=action)
+            if kind == Kind.START:
                 view = RoleObservation(0, "follower", 0, view.epoch)
             view = observation_of(event, view, node, nodes.get(event.peer, 0)) or view
             views[at] = (away or view.role, 0 if away else view.leader, view.epoch)
@@ -116,21 +128,24 @@ class Views:
     def _add_requests(self, recorder: Recorder, nodes: dict[str, int], start: float) -> None:
         """Adds a vote request to the trace if both its sender and its receiver logged it."""
         pairs: dict[LogEvent, LogEvent] = {}
-        for asked in self.record.all("asked", start):
-            if asked.detail in _MESSAGES:
+        for asked in self.record.all({Kind.ASKED}, start):
+            if asked.detail in _MESSAGE_NAMES:
                 after = max(start, asked.at - 60)
                 sent = self.record.log(asked.peer).all(
-                    "asks", after, asked.at + 0.002, asked.member
+                    {Kind.ASKS}, after, asked.at + 0.002, asked.member
                 )
                 if sent := [e for e in sent if e.detail == asked.detail and e not in pairs]:
                     pairs[sent[-1]] = asked
         for number, (asks, asked) in enumerate(pairs.items()):
             a, b = nodes[asks.member], nodes[asked.member]
-            left, came = _ns(asks.at - start), _ns(max(asks.at, asked.at) - start)
-            message = {"message": number, "message_kind": _MESSAGES[asks.detail]}
+            left, came = (
+                _to_nanoseconds(asks.at - start),
+                _to_nanoseconds(max(asks.at, asked.at) - start),
+            )
+            message = {"message": number, "message_kind": _MESSAGE_NAMES[asks.detail]}
             recorder.add(left, "send", node=a, peer=b, other_ns=came, **message)
             recorder.add(came, "deliver", node=b, peer=a, other_ns=left, **message)
 
 
-def _ns(seconds: float) -> int:
+def _to_nanoseconds(seconds: float) -> int:
     return round(min(max(seconds, 0), 9e9) * 1e6) * 1000

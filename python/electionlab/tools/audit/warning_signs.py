@@ -11,22 +11,22 @@ from typing import Any
 
 from electionlab._util.untrusted import shown
 from electionlab.tools.audit.changes import Member, iso
-from electionlab.tools.audit.timeline import ClusterLog, seconds
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.audit.timeline import ClusterLog, in_sentence, seconds
+from electionlab.tools.logs.events import Kind, LogEvent
 from electionlab.tools.logs.formats import HASHICORP
 from electionlab.tools.logs.lines import utc
 from electionlab.tools.logs.scan import Log
 
 #: For each kind of warning sign: the kinds of event that show it, what one such line is called, and
 #: the word before the names of the peers.
-_KINDS = {
-    "slow_sync": ("fsync", "slow disk sync", ""),
-    "late_heartbeat": ("late", "late heartbeat", ""),
-    "pause": ("pause", "process pause", ""),
-    "lost_peer": ("link probe silence", "lost-peer warning", "about"),
-    "rejected_vote": ("asked", "rejected vote request", "from"),
+_SIGN_KINDS = {
+    "slow_sync": ({Kind.FSYNC}, "slow disk sync", ""),
+    "late_heartbeat": ({Kind.LATE}, "late heartbeat", ""),
+    "pause": ({Kind.PAUSE}, "process pause", ""),
+    "lost_peer": ({Kind.LINK, Kind.PROBE, Kind.SILENCE}, "lost-peer warning", "about"),
+    "rejected_vote": ({Kind.ASKED}, "rejected vote request", "from"),
 }
-_REJECTED = re.compile(r"\] (?:rejected|ignored) Msg")
+_REJECTED_VOTE = re.compile(r"\] (?:rejected|ignored) Msg")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -60,9 +60,9 @@ class WarningSign:
         return vars(self) | {"first": iso(self.first), "last": iso(self.last)}
 
     def __str__(self) -> str:
-        _, noun, link = _KINDS[self.kind]
+        _, noun, link = _SIGN_KINDS[self.kind]
         several = self.count > 1
-        text = f"{'at least ' * self.at_least}{self.count} {noun}{'s' * several}"
+        text = f"{'at least ' if self.at_least else ''}{self.count} {noun}{'s' * several}"
         if self.peers:
             text += f" {link} {listed(self.peers)}"
         if self.longest_ms is not None:
@@ -74,7 +74,7 @@ class WarningSign:
 
 def listed(names: Sequence[str]) -> str:
     """Formats members' names for a sentence, such as "server 1 and server 2"."""
-    *rest, last = (f"server {name}" if name.isdecimal() else name for name in names)
+    *rest, last = map(in_sentence, names)
     return f"{', '.join(rest)} and {last}" if rest else last
 
 
@@ -83,7 +83,7 @@ def warning_signs(record: ClusterLog, files: Sequence[Log]) -> Iterator[WarningS
     thinned = {(file.name, kind) for file in files for kind in file.thinned}
     for member in (*record.members, ""):
         log = record.log(member) if member else record.unattributed
-        for kind, (events, _, about_peers) in _KINDS.items():
+        for kind, (events, _, about_peers) in _SIGN_KINDS.items():
             if not (lines := [e for e in log.all(events) if _is_trouble(record, e)]):
                 continue
             worst = lines[0] if about_peers else max(lines, key=lambda event: event.span)
@@ -102,7 +102,11 @@ def warning_signs(record: ClusterLog, files: Sequence[Log]) -> Iterator[WarningS
 
 def _is_trouble(record: ClusterLog, event: LogEvent) -> bool:
     # hashicorp/raft logs a vote request only if it rejects it, and ZooKeeper never rejects one.
-    return event.kind != "asked" or record.form is HASHICORP or bool(_REJECTED.search(event.text))
+    return (
+        event.kind != Kind.ASKED
+        or record.form is HASHICORP
+        or bool(_REJECTED_VOTE.search(event.text))
+    )
 
 
 def by_member(signs: Sequence[WarningSign], members: Sequence[Member]) -> dict[str, list[str]]:

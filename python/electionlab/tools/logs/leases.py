@@ -26,46 +26,50 @@ import re
 
 from electionlab.tools.logs.lines import COLOUR, ZONE_STEP, first_time, outline, utc
 
-#: Of the errors between two other lines, the first `_KEPT` and the last `_KEPT` are kept.
-_KEPT = 200
+#: Of the errors between two other lines, this many are kept at the start and at the end.
+_ERRORS_KEPT = 200
 _LONGEST_LINE = 20_000
 #: How many bytes around a line, and at each end of a file, are searched for a date.
-_NEARBY = 10_000
-_NAME = r"(?P<lease>(?:[\w.-]{0,253}/)?[\w.:-]{0,252}\w)"
+_DATE_SEARCH_BYTES = 10_000
+_LEASE_NAME = r"(?P<lease>(?:[\w.-]{0,253}/)?[\w.:-]{0,252}\w)"
 #: Since 0.35 the name is in a field. The kubelet also logs "Failed to update lease", about the
 #: lease of its node, but without that field.
-_FIELD = rf'(?=.*?\block"?[=:] ?"?{_NAME})'
+_LOCK_FIELD = rf'(?=.*?\block"?[=:] ?"?{_LEASE_NAME})'
 _WORDING = [
     (kind, keyword.encode(), re.compile(pattern))
     for kind, keyword, pattern in (
-        ("waits", "to acquire leader lease", rf"attempting to acquire leader lease +{_NAME}"),
-        ("waits", "to acquire leader lease", rf"Attempting to acquire leader lease{_FIELD}"),
-        ("acquired", "fully acquired lease", rf"successfully acquired lease {_NAME}"),
-        ("acquired", "fully acquired lease", rf"Successfully acquired lease{_FIELD}"),
-        ("expired", "ailed to renew lease", rf"failed to renew lease {_NAME}"),
-        ("expired", "ailed to renew lease", rf"Failed to renew lease{_FIELD}"),
-        ("error", "rror retrieving ", rf"error retrieving resource lock {_NAME}"),
-        ("error", "rror retrieving ", rf"Error retrieving lease lock{_FIELD}"),
+        ("waits", "to acquire leader lease", rf"attempting to acquire leader lease +{_LEASE_NAME}"),
+        ("waits", "to acquire leader lease", rf"Attempting to acquire leader lease{_LOCK_FIELD}"),
+        ("acquired", "fully acquired lease", rf"successfully acquired lease {_LEASE_NAME}"),
+        ("acquired", "fully acquired lease", rf"Successfully acquired lease{_LOCK_FIELD}"),
+        ("expired", "ailed to renew lease", rf"failed to renew lease {_LEASE_NAME}"),
+        ("expired", "ailed to renew lease", rf"Failed to renew lease{_LOCK_FIELD}"),
+        ("error", "rror retrieving ", rf"error retrieving resource lock {_LEASE_NAME}"),
+        ("error", "rror retrieving ", rf"Error retrieving lease lock{_LOCK_FIELD}"),
         ("error", "Failed to update l", r"Failed to update lock(?: optimi\w+)?: "),
-        ("error", "Failed to update l", rf"Failed to update l(?:ease|ock){_FIELD}"),
+        ("error", "Failed to update l", rf"Failed to update l(?:ease|ock){_LOCK_FIELD}"),
         ("held", " is held by ", r"lock is held by \S+ and has not yet expired"),
-        ("held", " is held by ", rf"Lease is held by and has not yet expired{_FIELD}"),
+        ("held", " is held by ", rf"Lease is held by and has not yet expired{_LOCK_FIELD}"),
         ("exits", "election lost", r"[Ll]eader ?election lost"),
     )
 ]
 _KEYWORDS = {keyword for _, keyword, _ in _WORDING}
-_IN_ERROR = re.compile(
+_LEASE_IN_ERROR = re.compile(
     r"/namespaces/([\w.-]{1,253})/(?:leases|configmaps|endpoints)/([\w.:-]{0,252}\w)"
     r'|\b(?:leases\.coordination\.k8s\.io|configmaps|endpoints) "(?:[\w.-]{1,253}/)?([\w.:-]+)"'
 )
-_KLOG = re.compile(r"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d\.\d{6}) +\d+ \S{1,80}\] ", re.ASCII)
-_DATED = re.compile(
+_KLOG_STAMP = re.compile(
+    r"[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d\.\d{6}) +\d+ \S{1,80}\] ", re.ASCII
+)
+_DATED_STAMP = re.compile(
     r"(?P<local>2\d{3}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)"
     r"(?P<zone>Z| UTC| ?[-+]\d\d:?\d\d)?",
     re.ASCII,
 )
 #: zap writes seconds since 1970, and the JSON format of Kubernetes writes milliseconds.
-_EPOCH = re.compile(r'(?:"ts": ?|^|\s)(1\.\d{1,20}e\+(?:09|12)|1\d{9}(?:\d{3})?(?:\.\d+)?)[,\s]')
+_UNIX_TIME = re.compile(
+    r'(?:"ts": ?|^|\s)(1\.\d{1,20}e\+(?:09|12)|1\d{9}(?:\d{3})?(?:\.\d+)?)[,\s]'
+)
 _OWN_START = re.compile(r'[{"]|\b(?:time|ts|level)=|\b(?:INFO|ERROR|FATAL)\b')
 #: What a log collector puts before a line apart from its source: a time in any style, or a stream.
 _SYSLOG = re.compile(
@@ -114,15 +118,15 @@ class LeaseLog:
     """
 
     def __init__(self) -> None:
-        self.count = self.errors = self._run = 0
+        self.count = self.errors = self._errors_in_a_row = 0
         self._lines: list[LeaseLine] = []
-        self._held: collections.deque[LeaseLine] = collections.deque(maxlen=_KEPT)
-        self._head = self._tail = b""
+        self._latest_errors: collections.deque[LeaseLine] = collections.deque(maxlen=_ERRORS_KEPT)
+        self._first_bytes = self._last_bytes = b""
 
     def read(self, block: bytes, outlined: bytes, number: int) -> None:
         """Reads a block of whole lines, given with its `outline` and its first line's number."""
-        self._head = self._head or block[:_NEARBY]
-        self._tail = (self._tail + block[-_NEARBY:])[-_NEARBY:]
+        self._first_bytes = self._first_bytes or block[:_DATE_SEARCH_BYTES]
+        self._last_bytes = (self._last_bytes + block[-_DATE_SEARCH_BYTES:])[-_DATE_SEARCH_BYTES:]
         found = set()
         for keyword in _KEYWORDS:
             if outline(keyword) not in outlined:
@@ -134,31 +138,34 @@ class LeaseLog:
         before = 0
         for start, end in sorted(found):
             number, before = number + block.count(b"\n", before, start), start
-            if line := _parse(block[start : min(end, start + _LONGEST_LINE)], number):
-                self._keep(line)
-                if line.klog and not line.dated and self._run <= 1:
-                    around = block[max(0, start - _NEARBY) : start], block[end : end + _NEARBY]
+            if line := _parse_line(block[start : min(end, start + _LONGEST_LINE)], number):
+                self._keep_line(line)
+                if line.klog and not line.dated and self._errors_in_a_row <= 1:
+                    around = (
+                        block[max(0, start - _DATE_SEARCH_BYTES) : start],
+                        block[end : end + _DATE_SEARCH_BYTES],
+                    )
                     _date_by_neighbours(line, *around)
 
-    def _keep(self, line: LeaseLine) -> None:
+    def _keep_line(self, line: LeaseLine) -> None:
         self.count += 1
         self.errors += line.kind == "error"
-        self._run = self._run + 1 if line.kind in ("error", "held") else 0
-        if self._run > _KEPT:
-            self._held.append(line)
+        self._errors_in_a_row = self._errors_in_a_row + 1 if line.kind in ("error", "held") else 0
+        if self._errors_in_a_row > _ERRORS_KEPT:
+            self._latest_errors.append(line)
         else:
-            self._lines += [*self._held, line]
-            self._held.clear()
+            self._lines += [*self._latest_errors, line]
+            self._latest_errors.clear()
 
     @property
     def kept(self) -> set[int]:
         """The numbers of the lines that were kept."""
-        return {line.line for line in (*self._lines, *self._held)}
+        return {line.line for line in (*self._lines, *self._latest_errors)}
 
     def times(self) -> list[float]:
         """Returns the times of the lines of any kind at the beginning and the end of the file."""
-        ends = b"\n".join([self._head, self._tail]).decode(errors="replace")
-        stamps = filter(None, map(_DATED.search, ends.splitlines()))
+        ends = b"\n".join([self._first_bytes, self._last_bytes]).decode(errors="replace")
+        stamps = filter(None, map(_DATED_STAMP.search, ends.splitlines()))
         return [at for stamp in stamps if math.isfinite(at := first_time(stamp[0]))]
 
     def settle(self, file: str, near: float) -> list[LeaseLine]:
@@ -167,7 +174,7 @@ class LeaseLog:
         A missing year or zone is taken from the line before, or else from the first line that has
         one. If none has, the zone is UTC, and the year is that which comes closest to ``near``.
         """
-        lines = [*self._lines, *self._held]
+        lines = [*self._lines, *self._latest_errors]
         known = next((line.at for line in lines if line.dated), None)
         zone = next((line.zone for line in lines if line.klog and line.zone is not None), None)
         for line in lines:
@@ -175,12 +182,14 @@ class LeaseLog:
             known = line.at if line.dated else known
             if line.klog:
                 zone = line.zone = zone if line.zone is None else line.zone
-                line.at = _in_year(line.klog, near if known is None else known) - (zone or 0)
+                line.at = _time_in_nearest_year(line.klog, near if known is None else known) - (
+                    zone or 0
+                )
                 line.dated = known is not None and math.isfinite(line.at)
         return lines
 
 
-def _wording(text: str) -> tuple[str, re.Match[str]] | None:
+def _match_wording(text: str) -> tuple[str, re.Match[str]] | None:
     for kind, keyword, pattern in _WORDING:
         # Trying only near the first keyword limits the time that a hostile line can take.
         at = text.find(keyword.decode())
@@ -189,17 +198,17 @@ def _wording(text: str) -> tuple[str, re.Match[str]] | None:
     return None
 
 
-def _parse(raw: bytes, number: int) -> LeaseLine | None:
+def _parse_line(raw: bytes, number: int) -> LeaseLine | None:
     text = COLOUR.sub("", raw.decode(errors="replace")).strip()
     # Each logger or collector that quotes the message escapes its quotation marks once more.
     plain = re.sub(r'(?<!\\)\\+"|""(?=\w)|(?<=\w)""', '"', text).replace("\\t", "\t")
-    if not (wording := _wording(plain)):
+    if not (wording := _match_wording(plain)):
         return None
     kind, found = wording
     lease = found.groupdict().get("lease") or ""
-    if not lease and kind == "error" and (named := _IN_ERROR.search(plain)):
+    if not lease and kind == "error" and (named := _LEASE_IN_ERROR.search(plain)):
         lease = named[3] or f"{named[1]}/{named[2]}"
-    klog = _KLOG.search(plain, 0, found.start())
+    klog = _KLOG_STAMP.search(plain, 0, found.start())
     start = found.start()
     if kind == "exits":
         before = klog or _JSON_MESSAGE.search(plain, 0, start)
@@ -209,7 +218,7 @@ def _parse(raw: bytes, number: int) -> LeaseLine | None:
     line = LeaseLine(kind, lease, message, text, number)
     own = _set_time(line, plain, klog, found.start())
     front = _OWN_START.split(plain[:own], maxsplit=1)[0]
-    source = " ".join(_SYSLOG.sub("", _DATED.sub("", front)).split()).strip("|:, ")
+    source = " ".join(_SYSLOG.sub("", _DATED_STAMP.sub("", front)).split()).strip("|:, ")
     line.source = source[1:].removesuffix("]") if source.startswith("[") else source
     prose = kind == "exits" and not (klog or line.dated or _LAST_WORDS.search(plain))
     return None if prose else line
@@ -217,18 +226,18 @@ def _parse(raw: bytes, number: int) -> LeaseLine | None:
 
 def _set_time(line: LeaseLine, text: str, klog: re.Match[str] | None, message: int) -> int:
     """Reads a line's time. Returns where the controller's own part of the line begins."""
-    stamps = list(_DATED.finditer(text, 0, message)) or list(_DATED.finditer(text))[-1:]
+    stamps = list(_DATED_STAMP.finditer(text, 0, message)) or list(_DATED_STAMP.finditer(text))[-1:]
     if klog:
         month, day, hour, minute, second = map(float, klog.groups())
         line.klog = (int(month), int(day), hour * 3600 + minute * 60 + second)
         if stamps and math.isfinite(collected := first_time(stamps[0][0])):
             line.at, line.dated = collected, True
-            ahead = _in_year(line.klog, collected) - collected
+            ahead = _time_in_nearest_year(line.klog, collected) - collected
             if stamps[0]["zone"] and abs(ahead) < 15 * 3600:
                 zone = round(ahead / ZONE_STEP) * ZONE_STEP
                 line.zone = zone if abs(ahead - zone) < 60 else None
         return klog.start()
-    if epoch := _EPOCH.search(text, 0, message):
+    if epoch := _UNIX_TIME.search(text, 0, message):
         value = float(epoch[1])
         line.at, line.dated, line.zone = value / 1e3 if value > 1e11 else value, True, 0
         return epoch.start()
@@ -243,17 +252,22 @@ def _set_time(line: LeaseLine, text: str, klog: re.Match[str] | None, message: i
 def _date_by_neighbours(line: LeaseLine, before: bytes, after: bytes) -> None:
     """Takes the year and the zone from another logger of the same process, such as k3s's etcd."""
     assert line.klog
-    earlier, later = (list(_DATED.finditer(t.decode(errors="replace"))) for t in (before, after))
+    earlier, later = (
+        list(_DATED_STAMP.finditer(t.decode(errors="replace"))) for t in (before, after)
+    )
     for stamp in (*earlier[-1:], *later[:1]):
         local, at = first_time(stamp["local"]), first_time(stamp[0])
         # A date far from the line's own is more likely data, such as when a certificate expires.
-        if math.isfinite(at) and (apart := abs(_in_year(line.klog, local) - local)) < 86_400:
+        if (
+            math.isfinite(at)
+            and (apart := abs(_time_in_nearest_year(line.klog, local) - local)) < 86_400
+        ):
             line.at, line.dated = at, True
             if stamp["zone"] and apart < ZONE_STEP / 2:
                 line.zone = round(local - at)
 
 
-def _in_year(klog: tuple[int, int, float], near: float) -> float:
+def _time_in_nearest_year(klog: tuple[int, int, float], near: float) -> float:
     """Returns the time with this month, day and clock that is closest to ``near``, or NaN."""
     (month, day, clock), year, times = klog, utc(near).year, []
     for candidate in range(year - 3, year + 2):  # The 29th of February needs four years.

@@ -34,12 +34,21 @@ _NOT_A_SOURCE = re.compile(
 )
 #: A date that is not read, because the order of its parts is not known, as in 03/04/31.
 _OTHER_DATE = re.compile(r"\[?\d{1,4}([-/.])(?:\d\d?|[A-Z][a-z]{2})\1\d{1,4},?")
-_OBJECT = re.compile(r'\{ ?"')
-_PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
+_JSON_START = re.compile(r'\{ ?"')
+_SYSLOG_PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
 #: What Consul and Nomad put before an error that another server returned.
-_FORWARDED = r"(?:rpc error(?: making call)?: )*"
-_SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
+_FORWARDED_PREFIX = r"(?:rpc error(?: making call)?: )*"
+_SECONDS_PER_UNIT = {
+    "h": 3600,
+    "m": 60,
+    "s": 1,
+    "ms": 1e-3,
+    "µs": 1e-6,
+    "us": 1e-6,
+    "ns": 1e-9,
+    "": 1e-9,
+}
 _NOT_IN_OUTLINE = bytes(set(range(256)) - set(b"ghijklmnopqrstuvwxyz \n"))
 #: The offsets of all time zones are multiples of this many seconds (15 minutes).
 ZONE_STEP = 900
@@ -101,7 +110,7 @@ def outline(text: bytes) -> bytes:
 def first_time(text: str) -> float:
     """Returns the first timestamp in a text as seconds since 1970, or NaN if there is none."""
     try:
-        return _seconds(stamp, 2000) if (stamp := _STAMP.search(text)) else math.nan
+        return _unix_time(stamp, 2000) if (stamp := _STAMP.search(text)) else math.nan
     except ValueError:
         return math.nan
 
@@ -109,7 +118,7 @@ def first_time(text: str) -> float:
 def duration(text: str) -> float:
     """Converts a Go duration such as 1m2.5s to seconds. A bare number means nanoseconds."""
     parts = re.findall(r"(\d{1,15}(?:\.\d+)?) ?([mµun]?s|[hm]|)", text[:40])
-    return min(float(sum(float(number) * _SECONDS[unit] for number, unit in parts)), 1e7)
+    return min(float(sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in parts)), 1e7)
 
 
 def split(text: str, keyword: str, year: int) -> Line | None:
@@ -121,12 +130,12 @@ def split(text: str, keyword: str, year: int) -> Line | None:
     """
     try:
         text = COLOUR.sub("", text).rstrip()
-        found = _OBJECT.search(text, 0, text.index(keyword))
+        found = _JSON_START.search(text, 0, text.index(keyword))
         if not found:
-            return _plain(text, keyword, year)
+            return _split_plain_line(text, keyword, year)
         brace = found.start()
         check_nesting(text[brace:].encode())
-        return _structured(text[:brace], json.loads(text[brace:]), keyword, year)
+        return _split_structured_line(text[:brace], json.loads(text[brace:]), keyword, year)
     except (ValueError, TypeError, OverflowError, OSError, RecursionError):
         return None
 
@@ -135,7 +144,7 @@ def flaw(text: str, keyword: str) -> str:
     """Returns why a line with this keyword cannot be parsed, or "" if its form is right."""
     if split(text, keyword, 2000):
         return ""
-    if found := _OBJECT.match(text) or re.search(r'\{ ?"(?:@?level|log|ts)"', text):
+    if found := _JSON_START.match(text) or re.search(r'\{ ?"(?:@?level|log|ts)"', text):
         try:
             check_nesting(text[found.start() :].encode())
             fields = json.loads(text[found.start() :])
@@ -159,15 +168,15 @@ def stamp_of(value: object) -> str:
     """
     text = str(value)
     if number := re.fullmatch(r"(\d{10})((?:\d{3}){0,3})(?:\.(\d+))?", text, re.ASCII):
-        return _iso(float(f"{number[1]}.{number[2]}{number[3] or 0}"))
+        return _format_time(float(f"{number[1]}.{number[2]}{number[3] or 0}"))
     return stamp[0] if (stamp := _STAMP.search(text) or _CLOCK.search(text)) else ""
 
 
 def _time_in(fields: dict[str, Any]) -> str:
-    return next(filter(None, (stamp_of(v) for v in _values(fields, TIME_FIELDS))), "")
+    return next(filter(None, (stamp_of(v) for v in _field_values(fields, TIME_FIELDS))), "")
 
 
-def _values(fields: dict[str, Any], names: tuple[str, ...]) -> Iterator[Any]:
+def _field_values(fields: dict[str, Any], names: tuple[str, ...]) -> Iterator[Any]:
     if names[0] in fields:  # the common case, which needs no search
         yield fields[names[0]]
     lower = {name.lower(): value for name, value in fields.items()}
@@ -175,7 +184,7 @@ def _values(fields: dict[str, Any], names: tuple[str, ...]) -> Iterator[Any]:
 
 
 def _host_in(fields: dict[str, Any]) -> str:
-    for value in _values(fields, HOST_FIELDS):
+    for value in _field_values(fields, HOST_FIELDS):
         name = value.get("name") if isinstance(value, dict) else value
         if isinstance(name, str) and re.fullmatch(r"[\w.:/@-]{1,260}", name):
             return name
@@ -183,12 +192,16 @@ def _host_in(fields: dict[str, Any]) -> str:
     return next(filter(None, (_host_in(one) for one in inner if isinstance(one, dict))), "")
 
 
-def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> Line | None:
+def _split_structured_line(
+    front: str, fields: dict[str, Any], keyword: str, year: int
+) -> Line | None:
     # `journalctl -o json` wraps the original line in the field "MESSAGE".
     if "MESSAGE" in fields:
         source = f"{fields.get('_HOSTNAME', 'host')} unit[{fields.get('_PID', 0)}]:"
         return split(f"{_time_in(fields)} {source} {fields['MESSAGE']}", keyword, year)
-    if "@message" in fields and re.fullmatch(_whole_error(keyword), str(fields.get("error"))):
+    if "@message" in fields and re.fullmatch(
+        _whole_error_pattern(keyword), str(fields.get("error"))
+    ):
         fields = {**fields, "@message": f"{fields['@message']}: {keyword}"}
     # If a record has a message, its other fields may hold text from a client, and do not count.
     names = [name for name in ("log", "msg", "@message", "message") if fields.get(name)]
@@ -201,16 +214,16 @@ def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> 
         stamp = _STAMP.match(time) or _CLOCK.match(time) or _STAMP.search(front)
         if not stamp:
             return None
-        at = _seconds(stamp, year)
-        return Line(at, not stamp["fraction"], _is_zoned(stamp), _source(front), inner, fields)
+        at = _unix_time(stamp, year)
+        return Line(at, not stamp["fraction"], _is_zoned(stamp), _source_in(front), inner, fields)
     front = f"{front}{_time_in(fields)} {_host_in(fields)} "
     if isinstance(inner, dict):
-        return _structured(front, inner, keyword, year)
+        return _split_structured_line(front, inner, keyword, year)
     return split(front + inner, keyword, year) if isinstance(inner, str) else None
 
 
-def _whole_error(keyword: str) -> str:
-    return _FORWARDED + re.escape(keyword)
+def _whole_error_pattern(keyword: str) -> str:
+    return _FORWARDED_PREFIX + re.escape(keyword)
 
 
 def _is_whole_line(name: str, message: object, keyword: str) -> bool:
@@ -218,16 +231,18 @@ def _is_whole_line(name: str, message: object, keyword: str) -> bool:
     if not isinstance(message, str) or (name == "message" and "=" in message):
         return True
     end = message.index(keyword)
-    return any(start.search(message, 0, end) for start in (_OBJECT, _STAMP, _CLOCK))
+    return any(start.search(message, 0, end) for start in (_JSON_START, _STAMP, _CLOCK))
 
 
 def _is_zoned(stamp: re.Match[str]) -> bool:
     return bool(stamp["day"] and stamp["zone"])
 
 
-def _plain(text: str, keyword: str, year: int) -> Line | None:
+def _split_plain_line(text: str, keyword: str, year: int) -> Line | None:
     end = text.index(keyword)
-    if '"' in text[:end] and (field := re.search(f' error="{_whole_error(keyword)}"', text)):
+    if '"' in text[:end] and (
+        field := re.search(f' error="{_whole_error_pattern(keyword)}"', text)
+    ):
         # The field must not itself be part of a quoted text.
         before = re.sub(r"\\.", "", text[: field.start()])
         end = end if before.count('"') % 2 else text.index('"')
@@ -237,14 +252,14 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     outer, own = stamps[0], stamps[-1]
     # The host and program name identify the line's source. The systemd journal writes them after
     # its timestamp, so look there if the line has no other timestamp.
-    program = _PROGRAM.match(text, own.end())
-    source = _source(text[: program.end() if program else own.start()])
-    at = _seconds(own, year)
+    program = _SYSLOG_PROGRAM.match(text, own.end())
+    source = _source_in(text[: program.end() if program else own.start()])
+    at = _unix_time(own, year)
     line = Line(at, not own["fraction"], _is_zoned(own), source, text[own.end() :])
     # The line has a second timestamp, which a log collector added. Use it to fill in the time zone
     # or the fraction of a second if the server's own timestamp lacks them.
     if outer is not own:
-        ahead = _seconds(outer, year) - at
+        ahead = _unix_time(outer, year) - at
         zone = round(ahead / ZONE_STEP) * ZONE_STEP
         if abs(ahead - zone) < 60 and abs(zone) <= 14 * 3600:
             if _is_zoned(outer) and not line.zoned:
@@ -254,7 +269,7 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     return line
 
 
-def _source(front: str) -> str:
+def _source_in(front: str) -> str:
     if not front:
         return ""
     words = _CLOCK.sub("", _NOT_A_SOURCE.sub("", _STAMP.sub("", front))).split()
@@ -268,11 +283,11 @@ def utc(seconds: float) -> datetime.datetime:
     return epoch + datetime.timedelta(seconds=seconds)
 
 
-def _iso(seconds: float) -> str:
+def _format_time(seconds: float) -> str:
     return utc(seconds).isoformat(timespec="microseconds")
 
 
-def _seconds(stamp: re.Match[str], year: int) -> float:
+def _unix_time(stamp: re.Match[str], year: int) -> float:
     day, clock, fraction, zone = stamp.groups("")
     since = int(clock[:2]) * 3600 + int(clock[3:5]) * 60 + float(f"{clock[6:]}.{fraction}")
     if not day:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from electionlab.tools.logs.events import LogEvent
+from electionlab.tools.logs.events import Kind, LogEvent
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,12 +48,12 @@ def observation_of(
     the number of the other member that the event mentions, or 0.
     """
     role, leader = before.role, before.leader
-    if event.kind in ("follower", "candidate", "leader"):
-        role, leader = event.kind, node if event.kind == "leader" else peer
-    elif event.kind == "lost" and role != "leader":
+    if event.kind in {Kind.FOLLOWER, Kind.CANDIDATE, Kind.LEADER}:
+        role, leader = event.kind.value, node if event.kind == Kind.LEADER else peer
+    elif event.kind == Kind.LOST and role != "leader":
         leader = 0
-    elif event.kind in ("follows", "connected") and role != "leader":
+    elif event.kind in {Kind.FOLLOWS, Kind.CONNECTED} and role != "leader":
         leader = peer or leader
-    elif event.kind not in ("won", "epoch"):
+    elif event.kind not in {Kind.WON, Kind.EPOCH}:
         return None
     return RoleObservation(event.wall_ns, role, leader, event.term or before.epoch)

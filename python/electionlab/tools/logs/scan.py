@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterable, Iterator
 
 from electionlab._util.untrusted import UntrustedFileError
-from electionlab.tools.logs.events import Format, LogEvent
+from electionlab.tools.logs.events import Format, Kind, LogEvent
 from electionlab.tools.logs.exports import without_csv
 from electionlab.tools.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.tools.logs.leases import LeaseLog
@@ -24,12 +24,12 @@ from electionlab.tools.logs.lines import duration, first_time, flaw, outline
 #: If many log lines contain the same keyword, the scanner keeps only the first `KEPT` and the last
 #: `KEPT` of them. It starts counting again when the server starts or the leader changes.
 KEPT = 200
-_TURNING_POINTS = {"follows", "follower", "start"}
+_TURNING_POINTS = {Kind.FOLLOWS, Kind.FOLLOWER, Kind.START}
 #: Each restart or change of role resets the count of repeated lines (see `KEPT`). This is the
 #: maximum number of such resets between two leader changes. It limits memory use if a member
 #: restarts endlessly.
 _MAX_TURNS = 20
-_STALLS = {"fsync", "late", "pause"}
+_STALL_KINDS = {Kind.FSYNC, Kind.LATE, Kind.PAUSE}
 _STALL_LENGTH = re.compile(
     rb"(?:took|exceeded-duration|timeout for|duration of|approximately)\W{1,6}(\d[\d.hmnus]*)"
 )
@@ -55,7 +55,7 @@ class Log:
     empty: bool = True
     damage: str = ""
     #: The kinds of event of which lines may have been dropped.
-    thinned: set[str] = dataclasses.field(default_factory=set)
+    thinned: set[Kind] = dataclasses.field(default_factory=set)
     lines: int = 0
     #: The numbers of the lines that have a keyword but could not be read, and the reason for each.
     unread: dict[int, str] = dataclasses.field(default_factory=dict)
@@ -103,48 +103,53 @@ class _Scanner:
         self._form, self._name = form, name
         self._year = time.gmtime().tm_year
         self._events: list[LogEvent] = []
-        self._seen: set[int] = set()
-        self._repeats = 0
-        self._counts: dict[str, int] = collections.defaultdict(int)
-        self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
+        self._seen_line_hashes: set[int] = set()
+        self._repeats_in_a_row = 0
+        self._keyword_counts: dict[str, int] = collections.defaultdict(int)
+        self._held_lines: dict[str, collections.deque[_Hit]] = collections.defaultdict(
             lambda: collections.deque(maxlen=KEPT)
         )
-        self._turning, self._winning, self._naming_leader, self._stalls = (
+        (
+            self._turning_keywords,
+            self._winning_keywords,
+            self._leader_keywords,
+            self._stall_keywords,
+        ) = (
             {word for word, rules in form.rules.items() if kinds & {rule.kind for rule in rules}}
-            for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"}, _STALLS)
+            for kinds in (_TURNING_POINTS, {Kind.WON}, {Kind.FOLLOWS, Kind.TIMEOUT}, _STALL_KINDS)
         )
         self._turns = 0
-        self.thinned: set[str] = set()
-        self._longest: dict[str, tuple[float, _Hit]] = {}
-        self._news: dict[str, bytes] = {}
+        self.thinned: set[Kind] = set()
+        self._longest_stalls: dict[str, tuple[float, _Hit]] = {}
+        self._last_named_leaders: dict[str, bytes] = {}
         self.unread: dict[int, str] = {}
-        self.repeated, self._last_dropped = 0, 0
+        self.repeated, self._last_dropped_line = 0, 0
 
     def read(self, block: bytes, outlined: bytes, first_line: int) -> None:
         if year := _YEAR.search(block, 0, 100_000):
             self._year = int(year[1])
-        for hit in self._hits(block, outlined, first_line):
+        for hit in self._find_hits(block, outlined, first_line):
             word = hit[1]
-            new_leader = word in self._winning or (
-                word in self._naming_leader and self._is_news(hit)
+            new_leader = word in self._winning_keywords or (
+                word in self._leader_keywords and self._is_news(hit)
             )
-            if new_leader or (word in self._turning and self._turns < _MAX_TURNS):
+            if new_leader or (word in self._turning_keywords and self._turns < _MAX_TURNS):
                 self._turns = 0 if new_leader else self._turns + 1
-                if self._parse(*hit):
-                    self._release()
-            elif self._counts[word] < KEPT:
-                self._counts[word] += 1
-                self._parse(*hit)
+                if self._parse_line(*hit):
+                    self._parse_held_lines()
+            elif self._keyword_counts[word] < KEPT:
+                self._keyword_counts[word] += 1
+                self._parse_line(*hit)
             else:
-                held = self._held[word]
+                held = self._held_lines[word]
                 if len(held) == KEPT:
-                    self._drop(held[0][0])
-                    if word in self._stalls:
+                    self._note_repeated_line(held[0][0])
+                    if word in self._stall_keywords:
                         self._keep_if_longest(held[0])
                 held.append(hit)
 
     def finish(self) -> list[LogEvent]:
-        self._release()
+        self._parse_held_lines()
         events = sorted(self._events, key=lambda event: event.line)
         steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]
         # If the times mostly decrease, the log is in reverse order, as `journalctl -r` prints it.
@@ -153,7 +158,7 @@ class _Scanner:
             events.sort(key=lambda event: -event.line)
         return events
 
-    def _hits(self, block: bytes, outlined: bytes, number: int) -> Iterator[_Hit]:
+    def _find_hits(self, block: bytes, outlined: bytes, number: int) -> Iterator[_Hit]:
         found = []
         for word in self._form.rules:
             needle, end = word.encode(), 0
@@ -169,67 +174,67 @@ class _Scanner:
             if end - start <= _LONGEST_LINE:
                 yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
             else:
-                self._skip(number, "too long")
+                self._note_unread_line(number, "too long")
 
-    def _skip(self, number: int, reason: str) -> None:
+    def _note_unread_line(self, number: int, reason: str) -> None:
         if len(self.unread) < MAX_UNREAD:
             self.unread[number] = reason
 
-    def _drop(self, number: int) -> None:
-        self.repeated += number != self._last_dropped  # a line may have several keywords
-        self._last_dropped = number
+    def _note_repeated_line(self, number: int) -> None:
+        self.repeated += number != self._last_dropped_line  # a line may have several keywords
+        self._last_dropped_line = number
 
     def _is_news(self, hit: _Hit) -> bool:
         """Whether this log line names a different leader than the previous line of its kind."""
         _, word, line, _ = hit
         found = self._form.news.search(line)
-        if not found or self._news.get(word) == found[1]:
+        if not found or self._last_named_leaders.get(word) == found[1]:
             return False
-        self._news[word] = found[1]
+        self._last_named_leaders[word] = found[1]
         return True
 
     def _keep_if_longest(self, hit: _Hit) -> None:
         """Saves the longest stall among the lines that are dropped, without parsing them."""
         found = _STALL_LENGTH.search(hit[2])
         length = duration(found[1].decode(errors="replace")) if found else 0.0
-        if length > self._longest.get(hit[1], (0.0,))[0]:
-            self._longest[hit[1]] = (length, hit)
+        if length > self._longest_stalls.get(hit[1], (0.0,))[0]:
+            self._longest_stalls[hit[1]] = (length, hit)
 
-    def _release(self) -> None:
-        for _, hit in self._longest.values():
-            self._parse(*hit)
-        self._longest.clear()
-        for word, hits in self._held.items():
+    def _parse_held_lines(self) -> None:
+        for _, hit in self._longest_stalls.values():
+            self._parse_line(*hit)
+        self._longest_stalls.clear()
+        for word, hits in self._held_lines.items():
             if len(hits) == KEPT:
                 self.thinned.update(rule.kind for rule in self._form.rules[word])
             for hit in hits:
-                self._parse(*hit)
-        self._held.clear()
-        self._counts.clear()
+                self._parse_line(*hit)
+        self._held_lines.clear()
+        self._keyword_counts.clear()
 
-    def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
+    def _parse_line(self, number: int, word: str, line: bytes, following: bytes) -> bool:
         """Parses a line, stores its events, and returns whether there were any."""
         # Skip duplicate log lines, which appear when part of a log was exported twice. A few
         # duplicates may be real events, because two members can write identical lines. So start
         # skipping only after ten duplicates in a row.
         key = hash((word, line))
-        self._repeats += key in self._seen
-        if key in self._seen and self._repeats > 10:
-            self._drop(number)
+        self._repeats_in_a_row += key in self._seen_line_hashes
+        if key in self._seen_line_hashes and self._repeats_in_a_row > 10:
+            self._note_repeated_line(number)
             return False
         text = line.decode(errors="replace").strip()
         events = list(self._form.events(text, word, self._year))
         wanted = (re.search(rule.pattern, text) for rule in self._form.rules[word])
         if not events and any(wanted) and (why := flaw(text, word)):
-            self._skip(number, why)
+            self._note_unread_line(number, why)
         for event in events:
             event.file, event.line = self._name, number
             # Java prints the reason for a failure on the next line.
             reason = _EXCEPTION.search(following.partition(b"\n")[0].decode(errors="replace"))
             if reason and not event.detail:
                 event.detail = reason[0].strip()
-        if events and key not in self._seen:
-            self._seen.add(key)
-            self._repeats = 0
+        if events and key not in self._seen_line_hashes:
+            self._seen_line_hashes.add(key)
+            self._repeats_in_a_row = 0
         self._events += events
         return bool(events)
