@@ -29,7 +29,6 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.peers.election_clients import EXITS
-
 from tests.client_faults import harness, scenarios
 from tests.client_faults.harness import Contender, GaveUpError, Run, Trial
 from tests.client_faults.proxy import Message, Trap

@@ -343,7 +343,7 @@ setup_go() {
 # Most tests use the jars from Maven Central, which Ivy or Maven downloads. The test of the guide
 # "A leader for my service" starts Debian's ZooKeeper, as its readers do.
 setup_zookeeper() {
-    local missing=() install=("$venv/bin/python" -m electionlab.real.harness.install zookeeper)
+    local missing=() install=("$venv/bin/python" -m bench.servers.harness.install zookeeper)
     setup_package
     command -v java >/dev/null || missing+=(default-jre-headless)
     [ -e /usr/share/java/ivy.jar ] || command -v mvn >/dev/null || missing+=(ivy)

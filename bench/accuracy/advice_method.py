@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import sys
 import time
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
 import electionlab as el
+from bench.servers.hashicorp import HashicorpCluster
 from electionlab.sweeps.failover import LOOPBACK
 from electionlab.tools.advise.conditions import Conditions, Stalls, Time, place_members
 from electionlab.tools.advise.costs import HOURS_PER_MONTH, Costs
@@ -105,7 +109,7 @@ def compare(case: Case) -> tuple[float, int]:
 
 def try_hashicorp() -> None:
     """Measures the pauses that depose a real leader, and real failovers, at a multiplier of 1."""
-    with el.real.HashicorpCluster(3, partitions=False) as cluster:
+    with HashicorpCluster(3, partitions=False) as cluster:
         for pause_ms in (350, 450, 550, 800):
             lost = 0
             for _ in range(10):

@@ -20,19 +20,22 @@ os.environ.setdefault("MPLBACKEND", "Agg")
 import matplotlib.pyplot as plt
 from kazoo.client import KazooClient
 
-import electionlab as el
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
+from bench.servers.calibration.plot import plot_calibration, plot_formula
+from bench.servers.calibration.run import calibrate
+from bench.servers.contest import Contest
+from bench.servers.etcd import EtcdCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab.plot.style import write_title
-from electionlab.real.calibration.plot import plot_calibration, plot_formula
 
 ROOT = Path(__file__).resolve().parents[2]
 IMAGES = ROOT / "docs" / "images"
 MEASURED = ROOT / "bench/accuracy/data"
 
-Contest = el.real.Contest
 
-
-def one_etcd() -> el.real.EtcdCluster:
-    return el.real.EtcdCluster(1, heartbeat_ms=20, election_ms=200, partitions=False)
+def one_etcd() -> EtcdCluster:
+    return EtcdCluster(1, heartbeat_ms=20, election_ms=200, partitions=False)
 
 
 def run_contest(contest: Contest, scenario: Callable[[Contest], None], rest_s: float = 0.5) -> Any:
@@ -108,7 +111,7 @@ def partition() -> None:
 
 
 def zookeeper() -> None:
-    with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
+    with ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         trace = run_contest(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
     save(
         trace, "calibration_zookeeper", "three contenders on ZooKeeper: kill -9, then a resignation"
@@ -116,7 +119,7 @@ def zookeeper() -> None:
 
 
 def servers() -> None:
-    with el.real.EtcdCluster(3, heartbeat_ms=30, election_ms=150) as cluster:
+    with EtcdCluster(3, heartbeat_ms=30, election_ms=150) as cluster:
         leader = cluster.wait_leader()
         time.sleep(0.3)
         cluster.crash(leader.node)
@@ -182,7 +185,7 @@ def mistakes() -> None:
             "unread_renewal: after a pause it leads on, beside the new leader",
             around="pause",
         )
-    with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
+    with ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         contest = Contest(
             ensemble, contenders=2, ttl_s=1, work_ms=150, recipe="ignored_vanishing", rest_s=0.1
         )
@@ -196,7 +199,7 @@ def mistakes() -> None:
 def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
     figure, axes = plt.subplots(len(rows), 1, figsize=(8.0, 3.0 * len(rows)), squeeze=False)
     for ax, (measured, title) in zip(axes[:, 0], rows, strict=True):
-        draw(el.real.calibrate(MEASURED / f"{measured}.json"), ax=ax)
+        draw(calibrate(MEASURED / f"{measured}.json"), ax=ax)
         write_title(ax, None, title)
     figure.tight_layout()
     figure.savefig(IMAGES / f"{name}.png", dpi=100)

@@ -23,8 +23,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
 import electionlab as el
-from electionlab.real.harness import golang
+from bench.servers.harness import golang
 from electionlab.studies.soak_testing.nemesis import KINDS, fault_schedule
 
 DRIVER = Path(__file__).with_name("etcd_raft_driver")

@@ -20,10 +20,14 @@ from typing import Any
 import numpy as np
 from scipy import stats
 
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
 import electionlab as el
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import etcd_client
+from bench.servers.harness.processes import ServerError
 from electionlab.client import ElectionError
 from electionlab.client._gateway import encode
-from electionlab.real.harness import etcd_client
 from electionlab.sweeps.failover import LOOPBACK
 
 MEASURED = Path(__file__).parent / "data/load/etcd.json"
@@ -64,7 +68,7 @@ def real_load(endpoint: str, clients: int) -> Iterator[list[float]]:
             thread.join()
 
 
-def real_throughput(cluster: el.real.EtcdCluster, clients: int) -> float:
+def real_throughput(cluster: EtcdCluster, clients: int) -> float:
     """Commits per second, over three seconds after a warm-up."""
     with real_load(cluster.endpoints[cluster.wait_leader().node - 1], clients) as answered:
         start = time.monotonic() + 0.5
@@ -72,7 +76,7 @@ def real_throughput(cluster: el.real.EtcdCluster, clients: int) -> float:
     return sum(start <= at < start + 3 for at in answered) / 3
 
 
-def real_failover(cluster: el.real.EtcdCluster, fault: str, clients: int, seed: int) -> Any:
+def real_failover(cluster: EtcdCluster, fault: str, clients: int, seed: int) -> Any:
     """The milliseconds from the fault to the next leader, or None if there is no new leader."""
     time.sleep(0.5)
     old, took_ms = cluster.wait_leader(), None
@@ -83,7 +87,7 @@ def real_failover(cluster: el.real.EtcdCluster, fault: str, clients: int, seed: 
             cluster.crash(old.node)
         else:
             cluster.set_disk(old.node, STALL_MS)
-        with contextlib.suppress(el.real.ServerError):
+        with contextlib.suppress(ServerError):
             took_ms = round(
                 cluster.wait_leader(PATIENCE_MS, after_epoch=old.epoch).at_ms - began_ms
             )
@@ -97,7 +101,7 @@ def real_failover(cluster: el.real.EtcdCluster, fault: str, clients: int, seed: 
 
 def measure() -> dict[str, Any]:
     """Runs every experiment on three real members."""
-    with el.real.EtcdCluster(3, write_delay_ms=WRITE_MS, partitions=False) as cluster:
+    with EtcdCluster(3, write_delay_ms=WRITE_MS, partitions=False) as cluster:
         rates = {n: [round(real_throughput(cluster, n), 1) for _ in range(3)] for n in CLIENTS}
         failovers = {
             name: [real_failover(cluster, fault, clients, seed) for seed in range(trials)]

@@ -13,15 +13,18 @@ import math
 import random
 import re
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import NormalDist
 from typing import Any
 
-from electionlab.real.calibration.run import measure_etcd
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.harness import discovery, golang
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
+
+from bench.servers.calibration.run import measure_etcd
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import discovery, golang
 
 MEASURED = Path(__file__).parent / "data/advice"
 ELECTION_MS = (500, 1000, 2000)

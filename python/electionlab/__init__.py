@@ -14,7 +14,7 @@ The package itself exports the protocols, `Cluster` and its settings, and the fu
 - `scenarios`: runs that are described as text
 - `protocols`: the catalog; `types`: what methods return or raise
 - `sweeps`, `experiments`, `checker`, `studies`: the settings and results of measurements and checks
-- `plot`: figures; `real`: real servers
+- `plot`: figures
 - `client`: a leader among the copies of your service, through etcd or ZooKeeper
 - `classroom`, `exercises`, `museum`: material for teaching
 

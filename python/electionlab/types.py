@@ -12,7 +12,6 @@ from electionlab.cluster.outcomes import Failover, LogEntry, Nodes
 from electionlab.tools.advise.result import Advice
 from electionlab.tools.audit.result import Audit
 from electionlab.tools.conform.run import Conformance
-from electionlab.tools.logs.roles import RealLeader
 from electionlab.tools.test_raft.result import RaftTest
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import MessageLabel, Note, Row, TraceError
@@ -34,7 +33,6 @@ __all__ = [
     "ObservedTrace",
     "PendingEvent",
     "RaftTest",
-    "RealLeader",
     "Row",
     "TraceError",
     "UsageWarning",

@@ -13,9 +13,10 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
-from electionlab.cli import app
-from electionlab.real.calibration.plot import plot_calibration, plot_formula
-from electionlab.real.calibration.result import share_above_one
+from bench.servers.calibration.__main__ import app
+from bench.servers.calibration.plot import plot_calibration, plot_formula
+from bench.servers.calibration.result import Calibration, Formula, share_above_one
+from bench.servers.calibration.run import calibrate
 from tests.support import ROOT
 
 MEASURED = ROOT / "bench/accuracy/data"
@@ -25,8 +26,8 @@ HOLDS = ("etcd_3_pre_vote", "etcd_3", "etcd_5", "etcd_lease", "etcd_lease_short"
 DIFFERS = ("zookeeper_crash", "zookeeper_pause")
 
 
-def compared(name: str) -> el.real.Calibration:
-    return el.real.calibrate(MEASURED / f"{name}.json", trials=3000)
+def compared(name: str) -> Calibration:
+    return calibrate(MEASURED / f"{name}.json", trials=3000)
 
 
 def stated() -> dict[str, tuple[float, float]]:
@@ -73,9 +74,9 @@ def test_calibration_is_plotted_from_python_and_from_the_command(tmp_path: Path)
     assert axes.get_xlabel() == "downtime (ms)"
     assert "granted TTL + U(0, 500 ms)" in plot_formula(result).texts[-1].get_text()
     with pytest.raises(ValueError, match="has no rule"):
-        plot_formula(el.real.calibrate(MEASURED / "etcd_3.json", trials=2))
+        plot_formula(calibrate(MEASURED / "etcd_3.json", trials=2))
     picture = tmp_path / "lease.png"
-    asked = ["study", "calibrate", "etcd-lease", "--measured", str(MEASURED / "etcd_lease.json")]
+    asked = ["etcd-lease", "--measured", str(MEASURED / "etcd_lease.json")]
     run = CliRunner().invoke(app, [*asked, "--trials", "100", "--plot", str(picture)])
     assert run.exit_code == 0, run.output
     assert "KS distance of formula" in run.output
@@ -86,7 +87,7 @@ def test_calibration_is_plotted_from_python_and_from_the_command(tmp_path: Path)
 
 
 def test_ks_distance_to_a_formula_matches_a_hand_calculation() -> None:
-    rule = el.real.Formula("from 0 to 1 s", 0.0, 1000.0)
+    rule = Formula("from 0 to 1 s", 0.0, 1000.0)
     assert rule.distance(np.array([500.0])) == 0.5
     assert rule.distance(np.array([2000.0, 3000.0])) == 1.0
     assert rule.distance((np.arange(100) + 0.5) * 10.0) == pytest.approx(0.005)
@@ -97,14 +98,12 @@ def test_bad_calibration_input_is_refused(tmp_path: Path) -> None:
     for text in ("", "{}", '{"calibration": "etcd"}', "[1]"):
         other.write_text(text)
         with pytest.raises(ValueError, match="not a calibration"):
-            el.real.calibrate(other)
+            calibrate(other)
     with pytest.raises(ValueError, match="system='consul'"):
-        el.real.calibrate("consul")
+        calibrate("consul")
     with pytest.raises(ValueError, match="kills: cannot be changed"):
-        el.real.calibrate(MEASURED / "etcd_3.json", kills=5)
-    run = CliRunner().invoke(
-        app, ["study", "calibrate", "etcd", "--measured", str(MEASURED / "etcd_lease.json")]
-    )
+        calibrate(MEASURED / "etcd_3.json", kills=5)
+    run = CliRunner().invoke(app, ["etcd", "--measured", str(MEASURED / "etcd_lease.json")])
     assert run.exit_code == 2
     assert "has measurements of 'etcd-lease'" in run.output
 

@@ -25,7 +25,8 @@ import zlib
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from electionlab.real import EtcdCluster, ZooKeeperEnsemble
+from bench.servers.etcd import EtcdCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 
 LOGIN = {"user": "root", "password": "only-for-tests"}
 MEMBERS = (1, 2, 3)

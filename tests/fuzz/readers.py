@@ -25,17 +25,17 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import electionlab as el
+from bench.servers.calibration.result import Measured
+from bench.servers.etcd import EtcdCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
-from electionlab.real.calibration.result import Measured
-from electionlab.real.cluster import RoleObservation
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA, Sweep
 from electionlab.tools import conform as conformance
 from electionlab.tools.advise.prometheus import read_metrics
+from electionlab.tools.logs.roles import RoleObservation
 from electionlab.traces.observed import Recorder
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -12,9 +12,9 @@ from pathlib import Path
 import atheris
 
 #: The modules that read untrusted files. Instrumenting the others would only cost time.
-WATCHED = ("classroom", "cluster", "real.ca", "real.e", "real.z", "sweeps.journal", "sweeps.result",
-           "cli.sweep")  # fmt: skip
-PACKAGE = Path(__file__).resolve().parents[2] / "python"
+WATCHED = ("classroom", "cluster", "sweeps.journal", "sweeps.result", "cli.sweep")
+ROOT = Path(__file__).resolve().parents[2]
+PACKAGE = ROOT / "python"
 MODULES = [".".join(p.relative_to(PACKAGE).with_suffix("").parts) for p in PACKAGE.rglob("*.py")]
 OTHERS = [
     name.removesuffix(".__init__")
@@ -22,7 +22,8 @@ OTHERS = [
     if not name.startswith(tuple(f"electionlab.{watched}" for watched in WATCHED))
 ]
 
-with atheris.instrument_imports(include=["electionlab"], exclude=OTHERS):
+sys.path.append(str(ROOT))  # for the readers in bench/servers
+with atheris.instrument_imports(include=["electionlab", "bench"], exclude=OTHERS):
     import readers
 
 

@@ -1,4 +1,4 @@
-"""Starts single servers with settings that `electionlab.real` does not offer, such as TLS."""
+"""Starts single servers with settings that bench/servers does not offer, such as TLS."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
-from electionlab.real.harness import discovery
-from electionlab.real.harness.processes import Processes
+from bench.servers.harness import discovery
+from bench.servers.harness.processes import Processes
 
 PASSWORD = "correct-horse"
 

@@ -14,17 +14,19 @@ import jsonschema
 import pytest
 
 import electionlab as el
+from bench.servers.cluster import RealCluster, RealLeader
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import etcd_client
 from electionlab.client._gateway import Json, encode
-from electionlab.real.harness import etcd_client
 from tests.support import ROOT, rows
 from tests.waiting import DEADLINE_S, wait_until
 
 SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))
 
 
-def single_etcd() -> el.real.EtcdCluster:
+def single_etcd() -> EtcdCluster:
     """An etcd of one member, which starts quickly and grants leases as short as one second."""
-    return el.real.EtcdCluster(1, heartbeat_ms=20, election_ms=200)
+    return EtcdCluster(1, heartbeat_ms=20, election_ms=200)
 
 
 def call_etcd(endpoint: str, path: str, body: Json, timeout_s: float = DEADLINE_S) -> Json:
@@ -40,10 +42,10 @@ def keys_below(endpoint: str, path: str) -> list[Json]:
     return sorted(keys, key=lambda key: int(key["create_revision"]))
 
 
-def successor(cluster: el.real.RealCluster, old: el.types.RealLeader) -> el.types.RealLeader:
+def successor(cluster: RealCluster, old: RealLeader) -> RealLeader:
     """Waits until another member leads in a later epoch."""
 
-    def elected() -> el.types.RealLeader | None:
+    def elected() -> RealLeader | None:
         new = cluster.leader
         return new if new and new.node != old.node and new.epoch > old.epoch else None
 
@@ -68,7 +70,7 @@ def process_tree(pid: int) -> list[int]:
     return [pid, *(each for child in children for each in process_tree(child))]
 
 
-def pids_of(cluster: el.real.RealCluster) -> list[int]:
+def pids_of(cluster: RealCluster) -> list[int]:
     """A cluster's supervisor, followed by the processes that it started."""
     return process_tree(cluster.processes._supervisor.pid)
 

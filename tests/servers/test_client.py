@@ -32,7 +32,9 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 
-import electionlab as el
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness.processes import Processes
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab.client import (
     ClosedError,
     Election,
@@ -45,7 +47,6 @@ from electionlab.client import (
     UnavailableError,
     ZooKeeperElection,
 )
-from electionlab.real.harness.processes import Processes
 from tests.servers.external import (
     PASSWORD,
     Certificate,
@@ -800,9 +801,9 @@ def test_a_leader_stays_while_its_server_freezes_and_the_next_one_dies(
     system: str, new: Contenders, records: Records
 ) -> None:
     cluster, kind = (
-        (el.real.EtcdCluster(election_ms=500, partitions=False), EtcdElection)
+        (EtcdCluster(election_ms=500, partitions=False), EtcdElection)
         if system == "etcd"
-        else (el.real.ZooKeeperEnsemble(sync_limit=30, partitions=False), ZooKeeperElection)
+        else (ZooKeeperEnsemble(sync_limit=30, partitions=False), ZooKeeperElection)
     )
     with cluster:
         leader = cluster.wait_leader().node

@@ -14,7 +14,9 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
-from electionlab.cli import app
+from bench.servers.calibration.__main__ import app
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness.processes import ServerError
 from tests.servers.helpers import (
     assert_matches_schema,
     assert_one_leader_per_epoch,
@@ -32,7 +34,7 @@ from tests.waiting import DEADLINE_S, wait_until
 
 @pytest.mark.parametrize("pre_vote", [True, False])
 def test_a_killed_paused_or_isolated_leader_is_replaced(pre_vote: bool, tmp_path: Path) -> None:
-    with el.real.EtcdCluster(heartbeat_ms=50, election_ms=500, pre_vote=pre_vote) as cluster:
+    with EtcdCluster(heartbeat_ms=50, election_ms=500, pre_vote=pre_vote) as cluster:
         folder = cluster.processes.folder
         assert folder.stat().st_mode & 0o777 == 0o700
         pids = pids_of(cluster)
@@ -87,7 +89,7 @@ def test_a_leader_with_a_stalled_disk_is_replaced(tmp_path: Path) -> None:
         except ConnectionError:
             return False
 
-    with el.real.EtcdCluster(write_delay_ms=0, partitions=False) as cluster:
+    with EtcdCluster(write_delay_ms=0, partitions=False) as cluster:
         old = cluster.wait_leader()
         endpoint = cluster.endpoints[old.node - 1]
         cluster.set_disk(old.node, 3_600_000)
@@ -102,7 +104,7 @@ def test_a_leader_with_a_stalled_disk_is_replaced(tmp_path: Path) -> None:
 
 
 def test_faults_need_a_running_cluster_and_set_disk_needs_a_write_delay() -> None:
-    with pytest.raises(el.real.ServerError, match="not running"):
+    with pytest.raises(ServerError, match="not running"):
         single_etcd().crash(1)
     with single_etcd() as cluster, pytest.raises(ValueError, match="write_delay_ms=None"):
         cluster.set_disk(1, 5)
@@ -110,9 +112,10 @@ def test_faults_need_a_running_cluster_and_set_disk_needs_a_write_delay() -> Non
 
 CALLER = """
 import sys
-from electionlab import real
-with real.EtcdCluster(1, heartbeat_ms=20, election_ms=200) as cluster:
-    with real.Contest(endpoints=[sys.argv[1]], recipe="etcd", path="/killed") as contest:
+from bench.servers.contest import Contest
+from bench.servers.etcd import EtcdCluster
+with EtcdCluster(1, heartbeat_ms=20, election_ms=200) as cluster:
+    with Contest(endpoints=[sys.argv[1]], recipe="etcd", path="/killed") as contest:
         contest.wait_leader(float(sys.argv[2]))
         print(cluster.processes.folder, contest.processes.folder, flush=True)
         sys.stdin.read()
@@ -146,7 +149,7 @@ def test_members_exit_when_their_supervisor_is_killed() -> None:
         supervisor, member = pids_of(cluster)
         os.kill(supervisor, signal.SIGKILL)
         wait_until(lambda: not is_running(member), "the member exits")
-        with pytest.raises(el.real.ServerError, match="ended"):
+        with pytest.raises(ServerError, match="ended"):
             cluster.crash(1)
         folder = cluster.processes.folder
     shutil.rmtree(folder, ignore_errors=True)  # the supervisor cannot remove it any more
@@ -155,7 +158,7 @@ def test_members_exit_when_their_supervisor_is_killed() -> None:
 def test_calibrate_measures_every_kill() -> None:
     arguments = ["etcd", "--heartbeat", "50ms", "--election", "500ms", "--kills", "2"]
     arguments += ["--trials", "50", "--json", "--quiet"]
-    result = CliRunner().invoke(app, ["study", "calibrate", *arguments])
+    result = CliRunner().invoke(app, arguments)
     assert result.exit_code == 0, result.output
     found = json.loads(result.output)
     assert found["real"]["runs"] == 2

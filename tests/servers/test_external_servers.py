@@ -1,4 +1,4 @@
-"""Connects to servers that `electionlab.real` did not start, with TLS and a password."""
+"""Connects to servers that bench/servers did not start, with TLS and a password."""
 
 from __future__ import annotations
 
@@ -6,9 +6,11 @@ from pathlib import Path
 
 import pytest
 
-import electionlab as el
+from bench.servers.contest import Contest
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness.processes import Processes, ServerError
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab.client import RefusedError
-from electionlab.real.harness.processes import Processes
 from tests.servers.external import PASSWORD, make_certificate, start_etcd, start_zookeeper
 from tests.servers.helpers import call_etcd, keys_below
 from tests.support import rows
@@ -19,12 +21,12 @@ USER = "root"
 
 def start_error(endpoint: str) -> str:
     """Why one attempt to connect to an etcd fails, or "" if it succeeds."""
-    cluster = el.real.EtcdCluster(endpoints=[endpoint])
+    cluster = EtcdCluster(endpoints=[endpoint])
     cluster.start_within_s = 0
     try:
         with cluster:
             return ""
-    except el.real.ServerError as error:
+    except ServerError as error:
         return str(error)
 
 
@@ -45,15 +47,15 @@ def test_etcd_is_reached_with_tls_and_a_password(
         with pytest.raises(RefusedError, match=r"denied|user name is empty"):
             keys_below(url, "/jobs")
         monkeypatch.setenv("ETCDCTL_USER", f"{USER}:wrong")
-        with el.real.Contest(endpoints=[url], recipe="etcd", contenders=1) as refused:
+        with Contest(endpoints=[url], recipe="etcd", contenders=1) as refused:
             wait_until(lambda: rows(refused.trace, kind="note"), "the contender reports an error")
         assert "authentication failed" in rows(refused.trace, kind="note")[0]["text"]
         monkeypatch.setenv("ETCDCTL_USER", f"{USER}:{PASSWORD}")
-        with el.real.EtcdCluster(endpoints=[url]) as cluster:
+        with EtcdCluster(endpoints=[url]) as cluster:
             assert cluster.wait_leader().node == 1
-            with pytest.raises(el.real.ServerError, match="not started here"):
+            with pytest.raises(ServerError, match="not started here"):
                 cluster.crash("leader")
-            with el.real.Contest(cluster, contenders=2) as contest:
+            with Contest(cluster, contenders=2) as contest:
                 first = contest.crash(contest.wait_leader(DEADLINE_S))
                 contest.wait_leader(DEADLINE_S, other_than=first)
             wait_until(lambda: not keys_below(url, contest.path), "its keys are gone")
@@ -79,11 +81,11 @@ def test_zookeeper_is_reached_with_tls_and_a_password(
         monkeypatch.setenv("ZK_CERT", certificate)
         monkeypatch.setenv("ZK_KEY", key)
         monkeypatch.setenv("ZK_AUTH", f"digest:lab:{PASSWORD}")
-        ensemble = el.real.ZooKeeperEnsemble(endpoints=[url])
+        ensemble = ZooKeeperEnsemble(endpoints=[url])
         wait_until(lambda: ensemble.is_ready(1), "the server has started")
         with ensemble:
             assert ensemble.wait_leader().node == 1
-            with el.real.Contest(ensemble, recipe=recipe, contenders=2, ttl_s=40) as contest:
+            with Contest(ensemble, recipe=recipe, contenders=2, ttl_s=40) as contest:
                 first = contest.resign(contest.wait_leader(DEADLINE_S))
                 contest.wait_leader(DEADLINE_S, other_than=first)
         for trace in (ensemble.trace, contest.trace):
@@ -103,8 +105,8 @@ def test_an_observer_sees_a_crash_and_the_next_leader() -> None:
         )
 
     with (
-        el.real.EtcdCluster(heartbeat_ms=50, election_ms=500, partitions=False) as own,
-        el.real.EtcdCluster(endpoints=own.endpoints) as observer,
+        EtcdCluster(heartbeat_ms=50, election_ms=500, partitions=False) as own,
+        EtcdCluster(endpoints=own.endpoints) as observer,
     ):
         wait_until(both_report_the_same_leader, "the observer sees the leader")
         crashed = own.crash(own.wait_leader().node)

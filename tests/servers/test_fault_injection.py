@@ -8,7 +8,9 @@ import pytest
 from audit_faults.injector import Cluster, capture
 from audit_faults.score import score
 
-from electionlab.real import EtcdCluster, HashicorpCluster, ZooKeeperEnsemble
+from bench.servers.etcd import EtcdCluster
+from bench.servers.hashicorp import HashicorpCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from tests.support import rows
 
 #: Long enough that an overloaded machine causes no second election while the fault lasts.

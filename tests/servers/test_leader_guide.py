@@ -20,8 +20,8 @@ import psutil
 import pytest
 
 import electionlab as el
+from bench.servers.harness.processes import Processes
 from electionlab.client import EtcdElection, UnavailableError, ZooKeeperElection
-from electionlab.real.harness.processes import Processes
 from tests.servers.helpers import is_running, single_etcd
 from tests.support import ROOT
 from tests.waiting import DEADLINE_S, ctrl_c_raises, wait_until

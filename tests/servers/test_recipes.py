@@ -11,10 +11,12 @@ from unittest import mock
 import pytest
 from kazoo.client import KazooClient
 
-import electionlab as el
-from electionlab.real.contender import RECIPES
-from electionlab.real.recipes import flawed
-from electionlab.real.recipes.kazoo_builtin import KazooElection
+from bench.servers.cluster import RealCluster
+from bench.servers.contender import RECIPES
+from bench.servers.contest import Contest
+from bench.servers.recipes import flawed
+from bench.servers.recipes.kazoo_builtin import KazooElection
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab.traces.timeline import cut_spans
 from tests.servers.helpers import (
     assert_matches_schema,
@@ -32,14 +34,14 @@ CORRECT = ("etcd", "zookeeper", "kazoo")
 
 
 @pytest.fixture(scope="module")
-def etcd() -> Iterator[el.real.RealCluster]:
+def etcd() -> Iterator[RealCluster]:
     with single_etcd() as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="module")
-def zookeeper() -> Iterator[el.real.RealCluster]:
-    with el.real.ZooKeeperEnsemble(1, tick_ms=1000) as ensemble:
+def zookeeper() -> Iterator[RealCluster]:
+    with ZooKeeperEnsemble(1, tick_ms=1000) as ensemble:
         yield ensemble
 
 
@@ -50,20 +52,20 @@ def server(request: pytest.FixtureRequest, recipe: str) -> Any:
 
 
 @contextlib.contextmanager
-def running(server: el.real.RealCluster, recipe: str, **options: Any) -> Iterator[el.real.Contest]:
+def running(server: RealCluster, recipe: str, **options: Any) -> Iterator[Contest]:
     """A contest in which all contenders have started and one of them leads."""
     options = {"contenders": 2, "ttl_s": SHORT_TTL_S, **options}
-    with el.real.Contest(server, recipe=recipe, **options) as contest:
+    with Contest(server, recipe=recipe, **options) as contest:
         contest.wait_ready(DEADLINE_S)
         contest.wait_leader(DEADLINE_S)
         yield contest
 
 
-def count(contest: el.real.Contest, node: int, kind: str) -> int:
+def count(contest: Contest, node: int, kind: str) -> int:
     return sum((event.node, event.kind) == (node, kind) for event in contest.events)
 
 
-def wait_for_empty_queue(server: el.real.RealCluster, path: str) -> None:
+def wait_for_empty_queue(server: RealCluster, path: str) -> None:
     if server.protocol == "etcd":
         wait_until(lambda: not keys_below(server.endpoints[0], path), "the leases expire")
         return
@@ -78,7 +80,7 @@ def wait_for_empty_queue(server: el.real.RealCluster, path: str) -> None:
 
 @pytest.mark.parametrize("recipe", CORRECT)
 def test_a_leader_that_resigns_is_replaced_while_its_process_lives(
-    server: el.real.RealCluster, recipe: str
+    server: RealCluster, recipe: str
 ) -> None:
     with running(server, recipe, contenders=3, ttl_s=LONG_TTL_S, rest_s=3600) as contest:
         (first,) = contest.leaders
@@ -93,9 +95,7 @@ def test_a_leader_that_resigns_is_replaced_while_its_process_lives(
 
 
 @pytest.mark.parametrize("recipe", CORRECT)
-def test_a_crashed_leader_is_replaced_and_can_lead_again(
-    server: el.real.RealCluster, recipe: str
-) -> None:
+def test_a_crashed_leader_is_replaced_and_can_lead_again(server: RealCluster, recipe: str) -> None:
     with running(server, recipe) as contest:
         first = contest.crash(contest.wait_leader(DEADLINE_S))
         second = contest.wait_leader(DEADLINE_S, other_than=first)
@@ -107,7 +107,7 @@ def test_a_crashed_leader_is_replaced_and_can_lead_again(
     assert contest.crash_takeovers  # they need the time of the last renewal
 
 
-def test_a_crashed_leader_is_replaced_only_when_its_lease_ends(etcd: el.real.RealCluster) -> None:
+def test_a_crashed_leader_is_replaced_only_when_its_lease_ends(etcd: RealCluster) -> None:
     (endpoint,) = etcd.endpoints
     with running(etcd, "etcd", ttl_s=3600) as contest:
         wait_until(lambda: len(keys_below(endpoint, contest.path)) == 2, "both are queued")
@@ -121,7 +121,7 @@ def test_a_crashed_leader_is_replaced_only_when_its_lease_ends(etcd: el.real.Rea
 
 
 def test_a_leader_whose_key_is_deleted_stops_and_joins_the_queue_again(
-    etcd: el.real.RealCluster,
+    etcd: RealCluster,
 ) -> None:
     (endpoint,) = etcd.endpoints
     # Without fencing, no refused write can tell it to stop.
@@ -138,7 +138,7 @@ def test_a_leader_whose_key_is_deleted_stops_and_joins_the_queue_again(
     ("recipe", "fenced"), [("etcd", True), ("etcd", False), ("zookeeper", True)]
 )
 def test_only_fencing_stops_the_late_write_of_a_paused_leader(
-    server: el.real.RealCluster, recipe: str, fenced: bool, tmp_path: Path
+    server: RealCluster, recipe: str, fenced: bool, tmp_path: Path
 ) -> None:
     with running(server, recipe, fenced=fenced) as contest:
         paused = contest.pause()
@@ -161,7 +161,7 @@ def test_only_fencing_stops_the_late_write_of_a_paused_leader(
 
 @pytest.mark.parametrize("recipe", CORRECT)
 def test_a_leader_that_is_cut_off_stops_by_itself(
-    server: el.real.RealCluster, recipe: str, tmp_path: Path
+    server: RealCluster, recipe: str, tmp_path: Path
 ) -> None:
     # Without fencing, no refused write can tell it to stop.
     with running(server, recipe, partitions=True, fenced=False) as contest:
@@ -179,7 +179,7 @@ def test_a_leader_that_is_cut_off_stops_by_itself(
 
 
 def test_kazoos_recipe_does_not_wait_behind_its_own_old_lock(
-    zookeeper: el.real.RealCluster,
+    zookeeper: RealCluster,
 ) -> None:
     election = KazooElection(zookeeper.endpoints, "/again", name="only", ttl_s=LONG_TTL_S)
     with contextlib.closing(election):
@@ -190,7 +190,7 @@ def test_kazoos_recipe_does_not_wait_behind_its_own_old_lock(
 # --- published mistakes ---------------------------------------------------------------------------
 
 
-def assert_both_keep_leading(contest: el.real.Contest) -> None:
+def assert_both_keep_leading(contest: Contest) -> None:
     wait_until(lambda: len(contest.leaders) == 2, "both contenders lead")
     renewals = {node: count(contest, node, "renews") + 3 for node in (1, 2)}
     wait_until(
@@ -200,7 +200,7 @@ def assert_both_keep_leading(contest: el.real.Contest) -> None:
     assert len(contest.leaders) == 2
 
 
-def test_an_unconditional_put_elects_two_leaders(etcd: el.real.RealCluster) -> None:
+def test_an_unconditional_put_elects_two_leaders(etcd: RealCluster) -> None:
     with running(etcd, "unconditional_put", ttl_s=5, fenced=False) as contest:
         late = 3 - contest.leaders[0]
         contest.crash(late)
@@ -209,7 +209,7 @@ def test_an_unconditional_put_elects_two_leaders(etcd: el.real.RealCluster) -> N
 
 
 def test_a_recipe_that_ignores_renewal_replies_has_two_leaders_after_a_pause(
-    etcd: el.real.RealCluster,
+    etcd: RealCluster,
 ) -> None:
     with running(etcd, "unread_renewal", fenced=False) as contest:
         paused = contest.pause()
@@ -223,7 +223,7 @@ class WaitsForeverError(Exception):
 
 
 def test_the_flawed_recipe_waits_for_a_predecessor_that_is_gone(
-    zookeeper: el.real.RealCluster,
+    zookeeper: RealCluster,
 ) -> None:
     make = flawed.IgnoredVanishing
     first, second = (make(zookeeper.endpoints, "/gone", name=n, ttl_s=LONG_TTL_S) for n in "ab")
@@ -240,7 +240,7 @@ def test_the_flawed_recipe_waits_for_a_predecessor_that_is_gone(
 
 
 def test_the_flawed_zookeeper_recipe_elects_one_leader_without_faults(
-    zookeeper: el.real.RealCluster,
+    zookeeper: RealCluster,
 ) -> None:
     with running(zookeeper, "ignored_vanishing", ttl_s=LONG_TTL_S) as contest:
         assert len(contest.leaders) == 1

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import electionlab as el
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from tests.servers.helpers import assert_one_leader_per_epoch, is_running, pids_of, successor
 from tests.waiting import wait_until
 
 
-def role_of(ensemble: el.real.ZooKeeperEnsemble, node: int) -> str:
+def role_of(ensemble: ZooKeeperEnsemble, node: int) -> str:
     try:
         return ensemble.status(node)[0]
     except OSError:
@@ -16,7 +16,7 @@ def role_of(ensemble: el.real.ZooKeeperEnsemble, node: int) -> str:
 
 def test_a_crash_is_detected_without_waiting_for_the_sync_limit() -> None:
     # The sync limit is over half an hour, so only the closed connections can start an election.
-    with el.real.ZooKeeperEnsemble(init_limit=60, sync_limit=1000, partitions=False) as ensemble:
+    with ZooKeeperEnsemble(init_limit=60, sync_limit=1000, partitions=False) as ensemble:
         pids = pids_of(ensemble)
         assert len(pids) == 4  # the supervisor and three members
         leader = ensemble.wait_leader()
@@ -33,7 +33,7 @@ def test_a_crash_is_detected_without_waiting_for_the_sync_limit() -> None:
 
 
 def test_a_pause_is_detected_when_the_sync_limit_expires() -> None:
-    with el.real.ZooKeeperEnsemble(tick_ms=500, init_limit=60, partitions=False) as ensemble:
+    with ZooKeeperEnsemble(tick_ms=500, init_limit=60, partitions=False) as ensemble:
         leader = ensemble.wait_leader()
         ensemble.pause(leader.node)
         successor(ensemble, leader)

@@ -14,7 +14,8 @@ import typer
 
 from audit_faults import partial, plan
 from audit_faults.score import CORRECT, JUDGED, Finding, outage_table, score, table
-from electionlab.real import NotInstalledError, ServerError
+from bench.servers.harness.processes import ServerError
+from electionlab.tools.test_raft.golang import NotInstalledError
 
 app = typer.Typer(help="Injects faults into real clusters, and scores the audit of their logs.")
 Folder = Annotated[Path, typer.Argument(help="Where the captures go.", file_okay=False)]

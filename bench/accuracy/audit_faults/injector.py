@@ -12,11 +12,11 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.harness import discovery
-from electionlab.real.harness.processes import ServerError
-from electionlab.real.hashicorp import HashicorpCluster
-from electionlab.real.zookeeper import ZooKeeperEnsemble
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import discovery
+from bench.servers.harness.processes import ServerError
+from bench.servers.hashicorp import HashicorpCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 
 Cluster = EtcdCluster | HashicorpCluster | ZooKeeperEnsemble
 _POLL_S, _WRITE_EVERY_S, _SETTLE_WITHIN_S = 0.3, 0.5, 120

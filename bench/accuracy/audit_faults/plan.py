@@ -8,9 +8,9 @@ from typing import Any
 
 from audit_faults.injector import Cluster, capture
 from audit_faults.score import CAUSES
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.hashicorp import HashicorpCluster
-from electionlab.real.zookeeper import ZooKeeperEnsemble
+from bench.servers.etcd import EtcdCluster
+from bench.servers.hashicorp import HashicorpCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 
 SYSTEMS: dict[str, type[Cluster]] = {
     "etcd": EtcdCluster,

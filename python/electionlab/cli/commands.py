@@ -99,7 +99,7 @@ def _add(group: typer.Typer, commands: dict[str, _Entry]) -> typer.Typer:
 
 _STUDY = _add(
     typer.Typer(
-        help="Run a prepared experiment: fig16, detectors, matrix or calibrate.",
+        help="Run a prepared experiment: fig16, detectors or matrix.",
         no_args_is_help=True,
         rich_markup_mode=None,
     ),
@@ -107,7 +107,6 @@ _STUDY = _add(
         "fig16": (study.fig16, _INTERRUPTIBLE),
         "detectors": (study.detectors, _USUAL),
         "matrix": (study.matrix, _INTERRUPTIBLE),
-        "calibrate": (study.calibrate, "0 success; 2 usage or server error"),
     },
 )
 

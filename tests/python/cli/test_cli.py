@@ -332,8 +332,6 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("compare raft --loss 0.1", "--loss: does not apply to a comparison without --requ"),
         ("compare raft --requirements --hours 1", "--hours: does not apply to a comparison with"),
         ("compare raft zab --requirements", "--requirements needs exactly one protocol"),
-        ("study calibrate etcd --tick 1s", "--tick: does not apply to etcd"),
-        ("study calibrate etcd --measured a.json -k 5", "--kills: does not apply to a run with"),
         ("demo --trials 0", "trials=0"),
         ("demo --seed -1", "seed=-1"),
     ],
@@ -362,7 +360,7 @@ def test_the_help_lists_every_command_and_each_command_has_an_example() -> None:
     listed = re.findall(r"^  ([a-z][a-z-]*)  +\w", call("--help").stdout, re.M)
     assert listed == [name for commands in COMMANDS.values() for name in commands]
     assert listed[0] == "demo"
-    studies = [f"study {name}" for name in ("fig16", "detectors", "matrix", "calibrate")]
+    studies = [f"study {name}" for name in ("fig16", "detectors", "matrix")]
     for command in {*listed, *studies} - {"study"}:
         assert "Example" in call(*command.split(), "-h").stdout, command
 

@@ -84,24 +84,6 @@ def test_without_threads_a_sweep_warns_that_it_does_not_use_its_executor(
 # --- what cannot work -----------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    "start",
-    [
-        lambda: el.real.EtcdCluster(),
-        lambda: el.real.ZooKeeperEnsemble(),
-        lambda: el.real.HashicorpCluster(),
-        lambda: el.real.Contest(endpoints=["localhost:1"], recipe="etcd"),
-        lambda: el.real.calibrate("etcd"),
-    ],
-)
-def test_real_servers_are_refused_outside_linux(
-    start: Callable[[], object], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(system, "LINUX", False)
-    with pytest.raises(el.real.NotInstalledError, match="only on Linux"):
-        start()
-
-
 def test_build_is_refused_where_no_library_can_be_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(system, "HAS_LIBRARIES", False)
     assert "in Python" in refused("build", __file__)

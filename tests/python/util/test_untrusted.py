@@ -17,11 +17,11 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
+from bench.servers.calibration.result import Measured
 from electionlab import _core
 from electionlab._util import system, untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli import app
-from electionlab.real.calibration.result import Measured
 from electionlab.sweeps.result import Sweep
 from electionlab.traces.observed import Recorder
 from tests.support import ROOT

@@ -8,21 +8,6 @@ from electionlab.tools.logs.events import Kind, LogEvent
 
 
 @dataclasses.dataclass(frozen=True)
-class RealLeader:
-    """The leader of a real cluster.
-
-    Attributes:
-        node: Its number, from 1.
-        epoch: Its term (etcd) or epoch (ZooKeeper).
-        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
-    """
-
-    node: int
-    epoch: int
-    at_ms: float
-
-
-@dataclasses.dataclass(frozen=True)
 class RoleObservation:
     """A member's role, as one line of its log reports it.
 

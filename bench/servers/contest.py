@@ -13,14 +13,15 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from electionlab._util.untrusted import new_lines, parse_json
+from bench.servers.cluster import RealCluster
+from bench.servers.contender import RECIPES, make_election
+from bench.servers.harness import discovery
+from bench.servers.harness.discovery import check_endpoints
+from bench.servers.harness.log_files import new_lines
+from bench.servers.harness.processes import Processes, ServerError
+from bench.servers.harness.proxy_client import ProxiedLinks
+from electionlab._util.untrusted import parse_json
 from electionlab._util.validation import no_such, whole_number
-from electionlab.real.cluster import RealCluster
-from electionlab.real.contender import RECIPES, make_election
-from electionlab.real.harness import discovery
-from electionlab.real.harness.discovery import check_endpoints
-from electionlab.real.harness.processes import Processes, ServerError
-from electionlab.real.harness.proxy_client import ProxiedLinks
 from electionlab.traces.observed import ObservedTrace, Recorder
 
 if TYPE_CHECKING:

@@ -14,9 +14,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from bench.servers.harness import zookeeper_auth
+from bench.servers.recipes import Claim
 from electionlab._util.optional import require
-from electionlab.real.harness import zookeeper_auth
-from electionlab.real.recipes import Claim
 
 
 class KazooElection:

@@ -13,9 +13,10 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench.servers.harness import etcd_client, zookeeper_auth
+from bench.servers.harness.install import zookeeper_folder
 from electionlab._util import system
-from electionlab.real.harness import etcd_client, zookeeper_auth
-from electionlab.real.harness.install import NotInstalledError, zookeeper_folder
+from electionlab.tools.test_raft.golang import NotInstalledError
 
 
 @dataclasses.dataclass(frozen=True)
@@ -57,7 +58,7 @@ def require_linux() -> None:
     if not system.LINUX:
         raise NotInstalledError(
             "real servers can be started only on Linux, so use WSL or a Linux container, or read "
-            "recorded results with electionlab.real.Measured.load"
+            "the recorded results in bench/accuracy/data"
         )
 
 
@@ -103,7 +104,7 @@ def zookeeper(folder: str | None = None) -> ZooKeeper:
 
     Args:
         folder: The folder of its jars. By default, tries $ELECTIONLAB_ZOOKEEPER, then the folder
-            that ``python -m electionlab.real.harness.install zookeeper`` uses, then the
+            that ``python -m bench.servers.harness.install zookeeper`` uses, then the
             installation whose zkServer.sh is on the PATH.
 
     Raises:
@@ -127,7 +128,7 @@ def zookeeper(folder: str | None = None) -> ZooKeeper:
             assert version is not None
             return ZooKeeper(java, f"{jars[-1].parent}/*", version[1], _java_version(java))
     raise NotInstalledError(
-        "ZooKeeper is not installed. `python -m electionlab.real.harness.install zookeeper` "
+        "ZooKeeper is not installed. `python -m bench.servers.harness.install zookeeper` "
         "downloads it with Ivy (apt-get install ivy) or Maven. Or set $ELECTIONLAB_ZOOKEEPER to "
         "the folder of its jars"
     )

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from electionlab._util.untrusted import log_tail
-from electionlab.real.harness.processes import Processes, ServerError
+from bench.servers.harness.log_files import log_tail
+from bench.servers.harness.processes import Processes, ServerError
 
 _PROXY = Path(__file__).with_name("proxy.py")
 Direction = tuple[int, int]

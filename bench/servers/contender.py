@@ -16,10 +16,10 @@ import sys
 import time
 from typing import Any
 
+from bench.servers.harness import etcd_client, zookeeper_auth
+from bench.servers.recipes import flawed, kazoo_builtin
 from electionlab._util.optional import require
 from electionlab.client import EtcdElection, ZooKeeperElection
-from electionlab.real.harness import etcd_client, zookeeper_auth
-from electionlab.real.recipes import flawed, kazoo_builtin
 
 #: For each recipe, the service that it uses and its class.
 RECIPES: dict[str, tuple[str, Any]] = {

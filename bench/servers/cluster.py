@@ -12,14 +12,14 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from bench.servers.harness import discovery, slow_disk
+from bench.servers.harness.log_files import log_tail, new_lines
+from bench.servers.harness.processes import Processes, ServerError
+from bench.servers.harness.proxy_client import Direction, ProxiedLinks
 from electionlab._util import system
-from electionlab._util.untrusted import log_tail, new_lines
 from electionlab._util.validation import milliseconds, whole_number
-from electionlab.real.harness import discovery, slow_disk
-from electionlab.real.harness.processes import Processes, ServerError
-from electionlab.real.harness.proxy_client import Direction, ProxiedLinks
 from electionlab.tools.logs.events import Format, LogEvent
-from electionlab.tools.logs.roles import RealLeader, RoleObservation
+from electionlab.tools.logs.roles import RoleObservation
 from electionlab.traces.observed import ObservedTrace, Recorder
 
 if TYPE_CHECKING:
@@ -37,6 +37,21 @@ _STATUS_POLL_S = 0.05
 def wall_and_mono_ns() -> tuple[int, int]:
     """Reads the wall clock and the monotonic clock."""
     return time.time_ns(), time.monotonic_ns()
+
+
+@dataclasses.dataclass(frozen=True)
+class RealLeader:
+    """The leader of a real cluster.
+
+    Attributes:
+        node: Its number, from 1.
+        epoch: Its term (etcd) or epoch (ZooKeeper).
+        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
+    """
+
+    node: int
+    epoch: int
+    at_ms: float
 
 
 class RealCluster(ABC):

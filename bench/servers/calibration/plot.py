@@ -4,10 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from electionlab._util.optional import require
-
-require("matplotlib")
-
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -17,7 +13,7 @@ from electionlab.plot.distributions import plot_ecdf
 from electionlab.plot.sizes import Size
 
 if TYPE_CHECKING:
-    from electionlab.real.calibration.result import Calibration
+    from bench.servers.calibration.result import Calibration
 
 
 @sizes.sized

@@ -16,11 +16,11 @@ import threading
 import time
 from collections.abc import Sequence
 
+from bench.servers.harness import etcd_client
+from bench.servers.recipes import Claim
+from bench.servers.recipes.kazoo_builtin import KazooElection
 from electionlab.client import ElectionError
 from electionlab.client._gateway import decode, encode
-from electionlab.real.harness import etcd_client
-from electionlab.real.recipes import Claim
-from electionlab.real.recipes.kazoo_builtin import KazooElection
 
 
 class _OneKey:

@@ -14,15 +14,15 @@ from typing import Any
 
 import numpy as np
 
+from bench.servers.calibration.result import Calibration, Formula, Measured
+from bench.servers.cluster import RealCluster
+from bench.servers.contest import Contest
+from bench.servers.etcd import EtcdCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab._util.progress import counted
 from electionlab._util.validation import no_such, whole_number
 from electionlab.protocols import catalog
 from electionlab.protocols.presets import presets
-from electionlab.real.calibration.result import Calibration, Formula, Measured
-from electionlab.real.cluster import RealCluster
-from electionlab.real.contest import Contest
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps.failover import simulate_failovers
 
 #: The default number of simulated failovers in a calibration. It is far above the number of real

@@ -6,11 +6,11 @@ import re
 import time
 from collections.abc import Sequence
 
-from electionlab._util.untrusted import new_lines
+from bench.servers.cluster import RealCluster
+from bench.servers.harness import discovery
+from bench.servers.harness.log_files import new_lines
+from bench.servers.harness.zookeeper_auth import connect
 from electionlab._util.validation import whole_number
-from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery
-from electionlab.real.harness.zookeeper_auth import connect
 from electionlab.tools.logs.events import LogEvent
 from electionlab.tools.logs.formats import ZOOKEEPER
 from electionlab.tools.logs.roles import RoleObservation, observation_of
@@ -41,10 +41,10 @@ class ZooKeeperEnsemble(RealCluster):
             can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
         folder: The folder of ZooKeeper's jars. For the default, see
-            `electionlab.real.harness.discovery.zookeeper`.
+            `bench.servers.harness.discovery.zookeeper`.
         endpoints: Existing members to observe with the srvr command, as "host:port" or
             "tls://host:port". All other arguments are then ignored. For TLS and credentials, see
-            `electionlab.real.harness.zookeeper_auth`.
+            `bench.servers.harness.zookeeper_auth`.
 
     Raises:
         ValueError: An argument is out of range.

@@ -35,7 +35,7 @@ class Processes:
     """Starts and stops named child processes through a separate supervisor process.
 
     Leaving the ``with`` block kills all children and removes their folder. The supervisor does the
-    same if this process is killed (see `electionlab.real.harness.supervisor`). The methods are safe
+    same if this process is killed (see `bench.servers.harness.supervisor`). The methods are safe
     to call from several threads.
 
     Attributes:

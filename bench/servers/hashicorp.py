@@ -6,9 +6,9 @@ import re
 import socket
 from collections.abc import Sequence
 
+from bench.servers.cluster import RealCluster
+from bench.servers.harness import golang
 from electionlab._util.validation import whole_number
-from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import golang
 from electionlab.tools.logs.events import LogEvent
 from electionlab.tools.logs.formats import HASHICORP
 from electionlab.tools.logs.roles import RoleObservation, observation_of

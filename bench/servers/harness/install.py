@@ -1,6 +1,6 @@
 """Installs ZooKeeper's jars from Maven Central.
 
-    python -m electionlab.real.harness.install zookeeper
+    python -m bench.servers.harness.install zookeeper
 
 It downloads them with Ivy (``apt-get install ivy`` on Debian and Ubuntu), or else with Maven.
 """
@@ -122,7 +122,7 @@ def _pom() -> str:
 def main() -> int:
     """Installs ZooKeeper if the command line asks for it, and returns the exit code."""
     if sys.argv[1:] != ["zookeeper"]:
-        print("usage: python -m electionlab.real.harness.install zookeeper", file=sys.stderr)
+        print("usage: python -m bench.servers.harness.install zookeeper", file=sys.stderr)
         return 2
     try:
         print(f"ZooKeeper {ZOOKEEPER_VERSION}: {zookeeper()}")

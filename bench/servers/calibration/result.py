@@ -45,7 +45,7 @@ class Measured:
 
     @staticmethod
     def load(path: str | os.PathLike[str]) -> Measured:
-        """Reads measurements from a file with the output of `electionlab study calibrate --json`.
+        """Reads measurements from a file with the calibration command's ``--json`` output.
 
         Raises:
             ValueError: The file is not a calibration.
@@ -161,7 +161,7 @@ class Calibration:
         distance = _distance(self.real_ms, model_ms)
         return max(0.0, distance - self.limit), min(1.0, distance + self.limit)
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns all results as a dictionary for JSON."""
 
         def about(values: Floats) -> dict[str, float]:
@@ -234,8 +234,8 @@ class Calibration:
         return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
 
     def plot(self, *, ax: Axes | None = None) -> Axes:
-        """Plots the real and modelled downtimes; see `electionlab.real.calibration.plot`."""
-        from electionlab.real.calibration.plot import plot_calibration
+        """Plots the real and modelled downtimes; see `bench.servers.calibration.plot`."""
+        from bench.servers.calibration.plot import plot_calibration
 
         return plot_calibration(self, ax=ax)
 

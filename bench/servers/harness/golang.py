@@ -21,7 +21,7 @@ from electionlab.tools.test_raft.golang import (
     compiler,
 )
 
-#: The folder with the sources of the Go programs that come with this package.
+#: The folder with the sources of the Go programs that the rig needs.
 PROGRAMS = Path(__file__).with_name("programs")
 
 

@@ -1,9 +1,10 @@
-"""The parts of `electionlab.real` that can be tested without etcd, Java or Go."""
+"""The parts of bench/servers that can be tested without etcd, Java or Go."""
 
 from __future__ import annotations
 
 import io
 import struct
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -11,11 +12,17 @@ from unittest import mock
 import pytest
 from typer.testing import CliRunner
 
-import electionlab as el
-from electionlab.cli import app
-from electionlab.real.harness import etcd_client, golang, zookeeper_auth
-from electionlab.real.harness.processes import Processes
-from electionlab.real.harness.proxy import Proxy
+from bench.servers.calibration.__main__ import app
+from bench.servers.calibration.run import calibrate
+from bench.servers.contest import Contest
+from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import etcd_client, zookeeper_auth
+from bench.servers.harness.processes import Processes, ServerError
+from bench.servers.harness.proxy import Proxy
+from bench.servers.hashicorp import HashicorpCluster
+from bench.servers.zookeeper import ZooKeeperEnsemble
+from electionlab._util import system
+from electionlab.tools.test_raft.golang import NotInstalledError
 
 
 @pytest.fixture
@@ -30,77 +37,85 @@ def path_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
 @pytest.mark.parametrize(
     ("cluster", "command"),
     [
-        ("EtcdCluster", "apt-get install etcd-server"),
-        ("EtcdCluster", "conda install -c conda-forge etcd"),
-        ("HashicorpCluster", "conda install -c conda-forge go"),
-        ("ZooKeeperEnsemble", "apt-get install default-jre-headless"),
+        (EtcdCluster, "apt-get install etcd-server"),
+        (EtcdCluster, "conda install -c conda-forge etcd"),
+        (HashicorpCluster, "conda install -c conda-forge go"),
+        (ZooKeeperEnsemble, "apt-get install default-jre-headless"),
     ],
 )
-@pytest.mark.needs("linux")
-def test_a_missing_program_says_how_to_install_it(cluster: str, command: str) -> None:
-    with pytest.raises(el.real.NotInstalledError, match=command):
-        getattr(el.real, cluster)()
+def test_a_missing_program_says_how_to_install_it(
+    cluster: Callable[[], object], command: str
+) -> None:
+    with pytest.raises(NotInstalledError, match=command):
+        cluster()
 
 
 @pytest.mark.parametrize(
-    ("version", "accepted"),
-    [("1.9.7", False), ("1.25.14", False), ("1.26.0", True), ("1.27rc1", True), ("2.0", True)],
+    "start",
+    [
+        EtcdCluster,
+        ZooKeeperEnsemble,
+        HashicorpCluster,
+        lambda: Contest(endpoints=["localhost:1"], recipe="etcd"),
+        lambda: calibrate("etcd"),
+    ],
 )
-@pytest.mark.needs("linux")
-def test_a_go_compiler_that_is_too_old_is_refused(
-    path_folder: Path, version: str, accepted: bool
+def test_real_servers_are_refused_outside_linux(
+    start: Callable[[], object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    go = path_folder / "go"
-    go.write_text(f"#!/bin/sh\necho go version go{version} linux/amd64\n")
-    go.chmod(0o700)
-    if accepted:
-        assert golang.compiler() == (str(go), version)
-    else:
-        with pytest.raises(el.real.NotInstalledError, match=rf"Go {version}, .* 1\.26 or newer"):
-            golang.compiler()
+    monkeypatch.setattr(system, "LINUX", False)
+    with pytest.raises(NotInstalledError, match="only on Linux"):
+        start()
 
 
-@pytest.mark.needs("linux")
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("consul", "SYSTEM='consul'"),
+        ("etcd --tick 1s", "--tick: does not apply to etcd"),
+        ("etcd --measured a.json -k 5", "--kills: does not apply to a run with"),
+    ],
+)
+def test_the_calibration_command_refuses_wrong_arguments(arguments: str, message: str) -> None:
+    result = CliRunner().invoke(app, arguments.split())
+    assert result.exit_code == 2
+    assert message in result.output
+
+
 def test_invalid_settings_are_refused() -> None:
     with pytest.raises(ValueError, match=r"election_ms=400: must be .*500"):
-        el.real.EtcdCluster(heartbeat_ms=100, election_ms=400)
+        EtcdCluster(heartbeat_ms=100, election_ms=400)
     with pytest.raises(ValueError, match="nodes=0"):
-        el.real.EtcdCluster(0)
+        EtcdCluster(0)
     with pytest.raises(ValueError, match="write_delay_ms=-1"):
-        el.real.EtcdCluster(write_delay_ms=-1)
+        EtcdCluster(write_delay_ms=-1)
     with pytest.raises(ValueError, match="recipe='paxos'"):
-        el.real.Contest(endpoints=["127.0.0.1:1"], recipe="paxos")
+        Contest(endpoints=["127.0.0.1:1"], recipe="paxos")
     with pytest.raises(ValueError, match=r"ttl_s=1\.5"):
-        el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
+        Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
     with pytest.raises(ValueError, match="path='/'"):
-        el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", path="/").start()
-    with pytest.raises(el.real.ServerError, match="election timeout is not known"):
-        _ = el.real.EtcdCluster(endpoints=["127.0.0.1:2379"]).min_ttl_s
-    result = CliRunner().invoke(app, ["study", "calibrate", "consul"])
-    assert result.exit_code == 2
-    assert "consul" in result.output
+        Contest(endpoints=["127.0.0.1:1"], recipe="etcd", path="/").start()
+    with pytest.raises(ServerError, match="election timeout is not known"):
+        _ = EtcdCluster(endpoints=["127.0.0.1:2379"]).min_ttl_s
 
 
-@pytest.mark.needs("linux")
 @pytest.mark.parametrize(
     "endpoints", [[], "127.0.0.1:2379", ["127.0.0.1"], ["https://name:secret@host:2379"]]
 )
 def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
     with pytest.raises(ValueError, match="endpoints="):
-        el.real.EtcdCluster(endpoints=endpoints)
+        EtcdCluster(endpoints=endpoints)
     with pytest.raises(ValueError, match="endpoints="):
-        el.real.Contest(endpoints=endpoints, recipe="etcd")
+        Contest(endpoints=endpoints, recipe="etcd")
 
 
-@pytest.mark.needs("threads")
 def test_an_endpoint_that_does_not_answer_is_reported() -> None:
-    ensemble = el.real.ZooKeeperEnsemble(endpoints=["127.0.0.1:1"])
+    ensemble = ZooKeeperEnsemble(endpoints=["127.0.0.1:1"])
     ensemble.start_within_s = 0
-    with pytest.raises(el.real.ServerError, match="does not answer"):
+    with pytest.raises(ServerError, match="does not answer"):
         ensemble.start()
 
 
-@pytest.mark.needs("linux")
 def test_two_clusters_never_get_the_same_port() -> None:
     with Processes() as one, Processes() as other:
         ports = one.reserve_ports(1)
@@ -134,7 +149,6 @@ def test_a_password_may_contain_colons_and_is_not_repeated_in_an_error(
     assert "secret" not in str(error.value)
 
 
-@pytest.mark.needs("linux")
 def test_a_zookeeper_member_is_called_back_through_its_proxy() -> None:
     proxy = Proxy([{"port": 23881, "listen": 24881}])
     for version in (-65536, -65535):
@@ -144,12 +158,11 @@ def test_a_zookeeper_member_is_called_back_through_its_proxy() -> None:
 
 
 @pytest.mark.parametrize(("text", "priority"), [("/autogroup-7 nice -10\n", "-10"), ("", "")])
-@pytest.mark.needs("linux")
 def test_the_supervisor_reads_the_callers_priority(
     monkeypatch: pytest.MonkeyPatch, text: str, priority: str
 ) -> None:
     # In some containers, processes are in no autogroup, and the file is empty.
-    from electionlab.real.harness import supervisor
+    from bench.servers.harness import supervisor
 
     monkeypatch.setattr(supervisor, "open", lambda *_: io.StringIO(text), raising=False)
     assert supervisor._group_priority(7) == priority

@@ -6,12 +6,12 @@ import re
 from collections.abc import Sequence
 from contextlib import closing
 
+from bench.servers.cluster import RealCluster
+from bench.servers.harness import discovery, etcd_client
+from bench.servers.harness.processes import ServerError
 from electionlab._util.validation import whole_number
 from electionlab.client import RefusedError
 from electionlab.client._gateway import Gateway, Json, encode
-from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery, etcd_client
-from electionlab.real.harness.processes import ServerError
 from electionlab.tools.logs.events import LogEvent
 from electionlab.tools.logs.formats import ETCD
 from electionlab.tools.logs.roles import RoleObservation, observation_of
@@ -35,7 +35,7 @@ class EtcdCluster(RealCluster):
             etcd on the PATH.
         endpoints: Existing members to observe, as "host:port" or "https://host:port". All other
             arguments are then ignored. For TLS and credentials, see
-            `electionlab.real.harness.etcd_client`.
+            `bench.servers.harness.etcd_client`.
 
     Raises:
         ValueError: An argument is out of range.
