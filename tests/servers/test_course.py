@@ -127,7 +127,7 @@ def test_a_solution_that_only_elects_and_does_not_persist(tmp_path: Path) -> Non
     ids=["ambiguous", "never varies", "misleading name", "name decides", "a bug stays visible"],
 )
 def test_a_field_is_left_out_unless_it_is_certain(samples: Any, expected: Any) -> None:
-    found = course_probe._number("last_log_index", samples, [])
+    found = course_probe._locate_number("last_log_index", samples, [])
     assert (found and (found["path"], found["add"])) == expected
 
 
@@ -149,12 +149,12 @@ def call(method: str, leads: bool, **known: Any) -> Any:
 )
 def test_a_reply_need_not_say_yes_with_a_flag(yes: Any, no: Any, expected: Any) -> None:
     calls = [call("Ask", False, reply=reply, agreed=reply is yes) for reply in (yes, no)]
-    found = course_probe._flag("vote_granted", calls)
+    found = course_probe._locate_flag("vote_granted", calls)
     assert (found and (found["path"], found["yes"])) == expected
 
 
 def test_an_append_of_a_follower_is_no_vote_request() -> None:
-    groups = course_probe._groups([call("AppendEntries", False), call("RequestVote", False)])
+    groups = course_probe._group_calls([call("AppendEntries", False), call("RequestVote", False)])
     assert [kind for kind, _ in groups.values()] == ["AppendEntries", "RequestVote"]
 
 

@@ -16,11 +16,11 @@ from electionlab.tools.conform.record import FROM_LEADER, RaftEvent, Record
 #: This many failed elections in a row are pointed out if the record ends with them. Random timeouts
 #: rarely split even two votes in a row. If a leader follows, it takes three times as many, because
 #: testers cut the network for a few timeouts on purpose.
-_FAILED = 5
+_MIN_FAILED_ELECTIONS = 5
 #: This many leaders in a row must be replaced although they were within reach.
-_REPLACED = 5
+_MIN_REPLACED_LEADERS = 5
 #: This many elections must begin just after a heartbeat.
-_HASTY = 3
+_MIN_HASTY_ELECTIONS = 3
 
 
 def warnings(record: Record) -> tuple[str, ...]:
@@ -46,45 +46,45 @@ class _Terms:
         self.intervals: list[float] = []
         #: Each candidacy that ends a term, with the last message from that term's leader.
         self.timeouts: list[tuple[float, RaftEvent, RaftEvent]] = []
-        self._heard: dict[str, RaftEvent] = {}
-        self._term: dict[str, int] = {}
+        self._last_leader_message: dict[str, RaftEvent] = {}
+        self._current_terms: dict[str, int] = {}
         for e in events:
-            self._add(e)
+            self._add_event(e)
 
-    def _add(self, e: RaftEvent) -> None:
+    def _add_event(self, e: RaftEvent) -> None:
         server, term, m = e.server, e.term, e.message
         self.servers.add(server)
         if e.kind in ("crash", "restart"):
-            self.restarted.add((server, self._term.get(server, 0)))
-            self._heard.pop(server, None)
+            self.restarted.add((server, self._current_terms.get(server, 0)))
+            self._last_leader_message.pop(server, None)
         if e.last_term:
             self.led.add(e.last_term)
         if m and m.kind in FROM_LEADER:
             self.led.add(m.term)
             if e.kind == "receive" and m.term >= (term or 0):
-                waited = self._since_heard(e, m.term)
+                waited = self._time_since_heard(e, m.term)
                 # A message with new entries says nothing about the interval of heartbeats.
-                if waited is not None and e.last == self._heard[server].last:
+                if waited is not None and e.last == self._last_leader_message[server].last:
                     self.intervals.append(waited)
-                self._heard[server] = e
+                self._last_leader_message[server] = e
         elif m and m.kind == "VoteReply" and m.ok:
             self.voters[m.term].add(m.sender)
         if not term:
             return
-        if term != self._term.get(server):
-            self._term[server] = term
+        if term != self._current_terms.get(server):
+            self._current_terms[server] = term
             self.entered[term].setdefault(server, e)
         if e.role == "leader":
             self.led.add(term)
             self.leaders.setdefault(term, e)
         elif e.role == "candidate" and server not in self.candidates[term]:
             self.candidates[term][server] = e
-            if (waited := self._since_heard(e, term - 1)) is not None:
-                self.timeouts.append((waited, self._heard[server], e))
+            if (waited := self._time_since_heard(e, term - 1)) is not None:
+                self.timeouts.append((waited, self._last_leader_message[server], e))
 
-    def _since_heard(self, e: RaftEvent, term: int) -> float | None:
+    def _time_since_heard(self, e: RaftEvent, term: int) -> float | None:
         """Returns the time since the server last heard from the leader of ``term``, if known."""
-        before = self._heard.get(e.server)
+        before = self._last_leader_message.get(e.server)
         if not before or not before.message or before.message.term != term:
             return None
         if e.time is None or before.time is None or e.time < before.time:
@@ -103,7 +103,7 @@ class _Terms:
             sorted({*self.candidates, *self.led}), self.led.__contains__
         ):
             terms = list(group)
-            if led or len(terms) < _FAILED * (1 if terms[0] > newest else 3):
+            if led or len(terms) < _MIN_FAILED_ELECTIONS * (1 if terms[0] > newest else 3):
                 continue
             # A minority that is cut off runs in vain, while the others may have a leader.
             if 2 * len({s for term in terms for s in self.entered[term]}) <= len(self.servers):
@@ -121,7 +121,9 @@ class _Terms:
         usual = statistics.median(self.intervals) if self.intervals else 0
         hasty = [(heard, ran) for waited, heard, ran in self.timeouts if waited < usual]
         terms = {ran.term for _, ran in hasty}
-        if len(terms) >= _HASTY and 2 * len(terms) >= len({e.term for *_, e in self.timeouts}):
+        if len(terms) >= _MIN_HASTY_ELECTIONS and 2 * len(terms) >= len(
+            {e.term for *_, e in self.timeouts}
+        ):
             heard, ran = hasty[0]
             yield (
                 f"in {len(terms)} terms, a follower runs for election less than one heartbeat "
@@ -130,8 +132,10 @@ class _Terms:
                 "the election timer"
             )
         pairs = itertools.pairwise(sorted(self.leaders))
-        for needless, group in itertools.groupby(pairs, lambda pair: self._in_reach(*pair)):
-            if needless and len(run := list(group)) >= _REPLACED:
+        for needless, group in itertools.groupby(
+            pairs, lambda pair: self._leader_was_in_reach(*pair)
+        ):
+            if needless and len(run := list(group)) >= _MIN_REPLACED_LEADERS:
                 first, last = run[0][0], run[-1][1]
                 yield (
                     f"{len(run)} leaders in a row are replaced although they take part in the next "
@@ -140,7 +144,7 @@ class _Terms:
                     "heartbeats are sent well within the timeout and reset the election timer"
                 )
 
-    def _in_reach(self, term: int, following: int) -> bool:
+    def _leader_was_in_reach(self, term: int, following: int) -> bool:
         """Whether the leader of ``term`` was up, and learned of the next election in time."""
         old, won = self.leaders[term].server, self.leaders[following].time
         if (old, term) in self.restarted:

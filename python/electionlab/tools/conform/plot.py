@@ -15,8 +15,8 @@ from electionlab.tools.conform.excerpt import Excerpt
 from electionlab.tools.conform.record import RaftEvent
 from electionlab.traces import timeline
 
-_VOTES = {"VoteRequest", "VoteReply"}
-_ENTRIES = {"AppendEntries", "AppendReply", "InstallSnapshot"}
+_VOTE_MESSAGES = {"VoteRequest", "VoteReply"}
+_ENTRY_MESSAGES = {"AppendEntries", "AppendReply", "InstallSnapshot"}
 _VERBS = {"send": "sends", "receive": "receives", "crash": "crashes", "restart": "restarts"}
 
 
@@ -28,7 +28,9 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
     """
     marked = {at: e for at, e in enumerate(excerpt.shown, start=1) if e.line in excerpt.marked}
     about = {e.message.kind for e in marked.values() if e.message}
-    kinds = next((kinds for kinds in (_VOTES, _ENTRIES) if about and about <= kinds), None)
+    kinds = next(
+        (kinds for kinds in (_VOTE_MESSAGES, _ENTRY_MESSAGES) if about and about <= kinds), None
+    )
     drawn = [
         at
         for at, e in enumerate(excerpt.shown, start=1)

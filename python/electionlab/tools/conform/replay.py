@@ -104,7 +104,7 @@ class Replay:
         self.excused: list[BrokenRuleError] = []
         self._quorums = spec.Quorums.of(record)
         self._servers: dict[str, Server] = {}
-        self._queued: dict[Message, Queued] = {}
+        self._queued_messages: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
         #: The history of commits. An item is added whenever the cluster's committed log grows. Each
         #: item is (the committing server's term, the committed log, the event).
@@ -112,12 +112,12 @@ class Replay:
         self._highest_term = record.first_term
         self._configurations: set[Voters] = set()
         for name, disk in record.disks.items():
-            s = self._add(name, disk, min(record.commit, disk.log.last))
+            s = self._add_server(name, disk, min(record.commit, disk.log.last))
             if name == record.leader:
                 s.role, s.led, s.first_own = "leader", s.term, s.log.last + 1 - s.commit
                 self._leaders[s.term] = name, 0
 
-    def _add(self, name: str, disk: Disk, commit: int) -> Server:
+    def _add_server(self, name: str, disk: Disk, commit: int) -> Server:
         s = Server(name, Storage(disk), disk.term, disk.vote, disk.log, commit=commit)
         s.writes = {-1: Disk(), 0: disk}
         self._servers[name] = s
@@ -131,7 +131,9 @@ class Replay:
             if e.term is None:
                 return
             log = Log().extended(e.last or 0, None)
-            s = self._add(e.server, Disk(e.term, e.vote or NOBODY, log, e.line), e.commit or 0)
+            s = self._add_server(
+                e.server, Disk(e.term, e.vote or NOBODY, log, e.line), e.commit or 0
+            )
         elif e.kind == "restart":
             self._restart(s, e)
             s.shown_voters = e.voters
@@ -142,7 +144,7 @@ class Replay:
         if e.term is not None and e.term != s.term:
             self._new_term(s, e, e.term)
         if e.vote is not None and e.vote != s.vote:
-            self._grant(s, e, e.vote)
+            self._grant_vote(s, e, e.vote)
         if e.role is not None and e.role != s.role:
             self._new_role(s, e, e.role)
         if e.last is not None and e.last != s.log.last:
@@ -152,7 +154,7 @@ class Replay:
         if e.message is not None:
             (self._send if e.kind == "send" else self._receive)(s, e, e.message)
         elif e.kind != "state":
-            self._other(s, e)
+            self._judge_other_event(s, e)
 
     def _voters(self, s: Server, back: int = 1) -> Voters | None:
         """Returns the voters in the server's configuration, or None if they are unknown.
@@ -190,7 +192,7 @@ class Replay:
             s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
         s.changed(e.line)
 
-    def _grant(self, s: Server, e: RaftEvent, to: str) -> None:
+    def _grant_vote(self, s: Server, e: RaftEvent, to: str) -> None:
         asked = s.request
         if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
             asked = None
@@ -215,18 +217,18 @@ class Replay:
 
     def _new_role(self, s: Server, e: RaftEvent, role: str) -> None:
         if role == "leader":
-            self._win(s, e)
+            self._win_election(s, e)
         elif not spec.becomes(s.role, role):
             raise rules.same_term(role, s.term, s.role, s.term_line)
         s.role = role
 
-    def _win(self, s: Server, e: RaftEvent) -> None:
+    def _win_election(self, s: Server, e: RaftEvent) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
         if not spec.may_share_term(first, s.name):
             raise rules.second_leader(s.term, first, line, self._words)
         if not spec.becomes(s.role, "leader"):
             raise rules.same_term("leader", s.term, s.role, s.term_line)
-        self._needs_quorum(s, e, lambda: self._count_votes(s))
+        self._require_quorum(s, e, lambda: self._count_votes(s))
         for term, log, commit in reversed(self._commits):
             if not spec.may_lead(term, s.term, s.log.agrees(log, log.last)):
                 raise rules.incomplete_leader(s.term, log.last, commit, self._words)
@@ -241,7 +243,7 @@ class Replay:
             description = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
-    def _needs_quorum(self, s: Server, e: RaftEvent, count: Callable[[], None]) -> None:
+    def _require_quorum(self, s: Server, e: RaftEvent, count: Callable[[], None]) -> None:
         """Checks that a server has a quorum by calling ``count``, which raises if it has none.
 
         In lenient mode, the recording may lack the arrival of a reply. So a failed check is
@@ -270,19 +272,19 @@ class Replay:
             s.commit = last if bootstraps else s.commit
             s.changed(e.line)
             return
-        self._accept(s, e)
+        self._accept_entries(s, e)
         if last < s.log.last:
-            raise self._dropped(s, last + 1)
+            raise self._dropped_entries_error(s, last + 1)
         if last > s.log.last:
             description = (
                 f"has {last} entries, but its leaders' messages leave it with {s.log.last}"
             )
             raise BrokenRuleError("log_matching", description)
 
-    def _dropped(self, s: Server, index: int) -> BrokenRuleError:
+    def _dropped_entries_error(self, s: Server, index: int) -> BrokenRuleError:
         return rules.dropped(index, index <= s.commit, s.request.line if s.request else 0)
 
-    def _accept(self, s: Server, e: RaftEvent) -> spec.Appended | None:
+    def _accept_entries(self, s: Server, e: RaftEvent) -> spec.Appended | None:
         """If a follower is handling a leader's message, applies it to the follower's log."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
@@ -314,10 +316,10 @@ class Replay:
         return result
 
     def _new_commit(self, s: Server, e: RaftEvent, commit: int) -> None:
-        accepted = self._accept(s, e) if s.role != "leader" and commit > s.commit else None
+        accepted = self._accept_entries(s, e) if s.role != "leader" and commit > s.commit else None
         rules.check_commit(commit, s.commit, s.log.last)
         if s.role == "leader":
-            self._needs_quorum(s, e, lambda: self._count_replicas(s, commit))
+            self._require_quorum(s, e, lambda: self._count_replicas(s, commit))
         elif accepted is None or commit > accepted.commit:
             allowed = max(s.commit, accepted.commit if accepted else 0)
             description = (
@@ -327,9 +329,9 @@ class Replay:
                 "commit_follows_leader", description, s.request.line if s.request else 0
             )
         s.commit = commit
-        self._committed(s, e, s.log, commit)
+        self._compare_with_commits(s, e, s.log, commit)
 
-    def _committed(self, s: Server, e: RaftEvent, own: Log, commit: int) -> None:
+    def _compare_with_commits(self, s: Server, e: RaftEvent, own: Log, commit: int) -> None:
         """Compares the first ``commit`` entries of ``own`` with the cluster's committed log."""
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
@@ -368,7 +370,7 @@ class Replay:
     # --- messages ---------------------------------------------------------------------------------
 
     def _receive(self, s: Server, e: RaftEvent, m: Message) -> None:
-        queued = self._queued.get(m)
+        queued = self._queued_messages.get(m)
         if queued is None or queued.lost:
             description = f"receives a message ({m.kind}) from server {m.sender}, which "
             if queued is None or not queued.lost:
@@ -385,9 +387,9 @@ class Replay:
 
     def _send(self, s: Server, e: RaftEvent, m: Message) -> None:
         if m.kind in FROM_LEADER and s.led != s.term:
-            self._win(s, e)
+            self._win_election(s, e)
         elif m.kind.endswith("Reply") and m.receiver != s.name:
-            self._reply(s, e, m)
+            self._check_reply(s, e, m)
         if claim := self._false_claim(s, m):
             raise rules.false_message(m, claim)
         if m.ok and m.receiver in self._servers:
@@ -395,8 +397,8 @@ class Replay:
         # If the server sends identical messages, track only the first. The replay cannot tell which
         # copy arrives. It assumes the first copy, because that requires the least data to be on the
         # sender's disk.
-        if m not in self._queued or self._queued[m].lost:
-            self._queued[m] = s.storage.queue(e.line, e.durable)
+        if m not in self._queued_messages or self._queued_messages[m].lost:
+            self._queued_messages[m] = s.storage.queue(e.line, e.durable)
 
     def _false_claim(self, s: Server, m: Message) -> str:
         if claim := rules.false_claim(m, s.term, max(s.commit, s.restored_commit), s.log.last):
@@ -406,7 +408,7 @@ class Replay:
             return f"term {m.at_term} for entry {index}, which is from term {s.log.term_at(index)}"
         return ""
 
-    def _reply(self, s: Server, e: RaftEvent, m: Message) -> None:
+    def _check_reply(self, s: Server, e: RaftEvent, m: Message) -> None:
         asked = s.request
         if asked and asked.message.term != s.term and spec.adopts(s.term, asked.message.term):
             description = (
@@ -414,14 +416,14 @@ class Replay:
             )
             raise BrokenRuleError("newer_term_adopted", description, asked.line)
         if m.ok and m.kind == "VoteReply":
-            self._grant(s, e, m.receiver)
+            self._grant_vote(s, e, m.receiver)
         # A follower must compare entries with the leader's before it acknowledges them. Committed
         # entries are exempt, because every later leader has them and etcd acknowledges them without
         # comparing. So check only acknowledgements beyond the follower's commit index.
         elif (
             m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
         ):
-            accepted = self._accept(s, e)
+            accepted = self._accept_entries(s, e)
             if accepted is None or m.at > accepted.acknowledged:
                 description = (
                     f"acknowledges entry {m.at}, which it has not compared with the leader's"
@@ -485,18 +487,18 @@ class Replay:
             raise broken
         self.excused.append(broken.by(s.name, e.line))
 
-    def _other(self, s: Server, e: RaftEvent) -> None:
+    def _judge_other_event(self, s: Server, e: RaftEvent) -> None:
         if e.kind == "write":
             s.writes[e.line] = s.storage.states[-1]
         elif e.kind == "change":
-            self._change(s, e)
+            self._begin_membership_change(s, e)
         elif e.kind == "accept":
-            self._accept(s, e)
+            self._accept_entries(s, e)
         elif e.kind == "discard":
             before = s.log
-            self._accept(s, e)
+            self._accept_entries(s, e)
             if e.detail <= before.common(s.log):
-                raise self._dropped(s, e.detail)
+                raise self._dropped_entries_error(s, e.detail)
         elif e.kind == "read" and (term := max(self._leaders, default=0)) > s.term:
             name, line = self._leaders[term]
             description = (
@@ -507,7 +509,7 @@ class Replay:
             description = f"answers a read before it has committed an entry of its term {s.term}"
             raise BrokenRuleError("read_after_own_commit", description)
 
-    def _change(self, s: Server, e: RaftEvent) -> None:
+    def _begin_membership_change(self, s: Server, e: RaftEvent) -> None:
         # Raft normally forbids a leader to begin a membership change before it has committed an
         # entry of its own term. etcd is exempt, because its changes take effect only when they are
         # applied.

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 #: How many kinds of lines that were not understood a result has, and how many of them it prints.
-_UNREAD_KEPT, _UNREAD_PRINTED = 20, 3
+_MAX_UNREAD_GROUPS, _PRINTED_UNREAD_GROUPS = 20, 3
 _MAX_BYTES = 256_000_000
 #: Missing trace lines can cause a false violation before the trace shows that any are missing. A
 #: violation may therefore be ignored if evidence of missing lines follows within this many lines.
@@ -104,25 +104,27 @@ class Conformance:
         lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
         lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
         lines += [line for w in self.warnings for line in textwrap.wrap(f"Warning: {w}.", 96)]
-        lines += self._coverage()
+        lines += self._coverage_lines()
         if self.assumption:
             lines += textwrap.wrap(f"Assumed: {self.assumption}.", 96)
         return "\n".join(lines)
 
-    def _coverage(self) -> list[str]:
+    def _coverage_lines(self) -> list[str]:
         """Says what was read, what was not understood, and which rules could not be checked."""
         counts = ", ".join(f"{count:,} {kind}" for kind, count in self.kinds.items())
-        lines = _wrapped(f"Read: {counts or 'no event'}.")
+        lines = _wrap_lines(f"Read: {counts or 'no event'}.")
         if self.unread:
             lines.append(f"Not understood: {_count(self.unread_lines, 'line')}.")
-        for group in self.unread[:_UNREAD_PRINTED]:
+        for group in self.unread[:_PRINTED_UNREAD_GROUPS]:
             more = f", like {_count(group.count - 1, 'other line')}" if group.count > 1 else ""
             lines.append(f"{group.line:>7} | {group.text}")
             lines.append(f"{'':>7}   {group.reason}{more}")
         if self.unchecked:
             # Beside a violation or a doubt, the names of the other rules would only distract.
             names = f" ({', '.join(self.unchecked)})" if self.verdict == "valid" else ""
-            lines += _wrapped(f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}.")
+            lines += _wrap_lines(
+                f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}."
+            )
         return lines
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -171,7 +173,7 @@ class Conformance:
         excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
 
 
-def _wrapped(text: str) -> list[str]:
+def _wrap_lines(text: str) -> list[str]:
     return textwrap.wrap(text, 96, subsequent_indent="    ")
 
 
@@ -211,10 +213,10 @@ def conform(trace: str | os.PathLike[str] | Trace, *, complete: bool = False) ->
             data = _in_utf8(untrusted.read_input(_MAX_BYTES))
         else:
             data = _in_utf8(untrusted.read_bytes(source, _MAX_BYTES))
-        record = _read(data)
+        record = _read_record(data)
     except ValueError as error:
         raise ValueError(untrusted.shown(f"{source}: {error}")) from None
-    return _judge(record, complete, data)
+    return _judge_record(record, complete, data)
 
 
 def _in_utf8(data: bytes) -> bytes:
@@ -224,7 +226,7 @@ def _in_utf8(data: bytes) -> bytes:
     return data.removeprefix(b"\xef\xbb\xbf")
 
 
-def _read(data: bytes) -> Record:
+def _read_record(data: bytes) -> Record:
     if not data or data.isspace():
         raise ValueError("the file is empty")
     lines = io.BytesIO(data)
@@ -286,7 +288,7 @@ def _violation_before(gap: Gap, record: Record) -> _Finding | None:
     return None if suspect and gap.line - found.certain_at <= _LINES_UNTIL_GAP_SHOWS else found
 
 
-def _find(record: Record, complete: bool) -> _Finding:
+def _find_violation(record: Record, complete: bool) -> _Finding:
     if len(record.servers) > MAX_SERVERS:
         doubt = f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
         return _Finding(doubt=doubt, replayed=False)
@@ -321,8 +323,8 @@ def _assumption(record: Record) -> str:
     return words
 
 
-def _judge(record: Record, complete: bool, data: bytes) -> Conformance:
-    broken, doubt, _, replayed = _find(record, complete)
+def _judge_record(record: Record, complete: bool, data: bytes) -> Conformance:
+    broken, doubt, _, replayed = _find_violation(record, complete)
     lines = [e.line for e in record.events]
     kinds = collections.Counter(e.message.kind if e.message else e.kind for e in record.events)
     unchecked = _RULES_OF_READS if record.format == "etcd" else ()
@@ -331,7 +333,7 @@ def _judge(record: Record, complete: bool, data: bytes) -> Conformance:
         "kinds": dict(kinds.most_common()),
         "unchecked": unchecked if replayed else tuple(RULES),
         "unread_lines": sum(group.count for group in unread),
-        "unread": tuple(unread[:_UNREAD_KEPT]),
+        "unread": tuple(unread[:_MAX_UNREAD_GROUPS]),
         "events": len(lines),
         "format": record.format,
         "_record": record,

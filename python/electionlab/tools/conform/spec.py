@@ -177,15 +177,15 @@ class Quorums(NamedTuple):
     def agree(self, voters: Voters, servers: Set[str]) -> bool:
         """Whether ``servers`` are a majority (5.3), and of both halves if they are joint (6)."""
         new, old = voters
-        return (not new or self._enough(set(new), servers)) and (
-            not old or self._enough(set(old), servers)
+        return (not new or self._has_quorum(set(new), servers)) and (
+            not old or self._has_quorum(set(old), servers)
         )
 
     def wins(self, server: str, voters: Voters, granted: Set[str]) -> bool:
         """Whether ``server`` wins with its own vote and those of ``granted`` (5.2)."""
         return self.agree(voters, {server, *granted})
 
-    def _enough(self, voters: set[str], servers: Set[str]) -> bool:
+    def _has_quorum(self, voters: set[str], servers: Set[str]) -> bool:
         present, rule = voters.intersection(servers), self.quorum
         if rule == "majority" or len(self.servers) == 1:
             return 2 * len(present) > len(voters)

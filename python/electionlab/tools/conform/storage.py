@@ -37,9 +37,9 @@ class Storage:
 
     def __init__(self, first: Disk) -> None:
         self.states = [first]
-        self._stored = 0
-        self._proof = ""
-        self._queued: list[Queued] = []
+        self._last_stored_place = 0
+        self._proof_of_storing = ""
+        self._durable_messages: list[Queued] = []
 
     def queue(self, line: int, durable: bool) -> Queued:
         """Records that the server queues an outgoing message.
@@ -49,14 +49,16 @@ class Storage:
         queued = Queued(line, self.states[-1].log)
         if durable:
             queued.needs = len(self.states) - 1
-            self._queued.append(queued)
+            self._durable_messages.append(queued)
         return queued
 
     def arrived(self, queued: Queued, line: int) -> None:
         """Records that a message arrived. The arrival can prove that the sender saved its state."""
-        if queued.needs > self._stored:
-            self._stored = queued.needs
-            self._proof = f" before its message of line {queued.line} arrived at line {line}"
+        if queued.needs > self._last_stored_place:
+            self._last_stored_place = queued.needs
+            self._proof_of_storing = (
+                f" before its message of line {queued.line} arrived at line {line}"
+            )
 
     def could_repeat(self, reply: Message, line: int) -> bool:
         """Whether the server could have sent this reply again after the input line ``line``."""
@@ -74,7 +76,9 @@ class Storage:
         Returns None if every log that could be on its disk is shorter. If several logs could be on
         its disk, the entries in which they differ get an unknown term.
         """
-        logs = [state.log for state in self.states[self._stored :] if state.log.last >= last]
+        logs = [
+            state.log for state in self.states[self._last_stored_place :] if state.log.last >= last
+        ]
         if not logs:
             return None
         shared = min(last, *(logs[0].common(log) for log in logs))
@@ -87,36 +91,44 @@ class Storage:
         """
         kept, later = self.states[-1].log.last, self.states[-1].log
         losses = {}
-        for place in range(len(self.states) - 1, self._stored - 1, -1):
+        for place in range(len(self.states) - 1, self._last_stored_place - 1, -1):
             own = self.states[place].log
             kept, later = min(kept, own.common(later)), own
             if log.agrees(own, kept):
                 break
             losses[place] = ("acknowledged_entries_kept", f"its entry {kept}", line)
-        self._undo(losses)
+        self._apply_losses(losses)
 
     def restore_vote(self, term: int, vote: str, line: int) -> None:
         """Checks that the term and vote after a restart are no older than those on disk."""
         losses = {}
-        for place in range(self._stored, len(self.states)):
+        for place in range(self._last_stored_place, len(self.states)):
             state = self.states[place]
             if term < state.term:
                 losses[place] = ("term_never_decreases", f"its term {state.term}", line)
             elif term == state.term and state.vote not in (NOBODY, vote):
                 what = f"its vote of term {term} for server {state.vote}"
                 losses[place] = ("one_vote_per_term", what, line)
-        self._undo(losses)
+        self._apply_losses(losses)
 
-    def _undo(self, losses: dict[int, tuple[str, str, int]]) -> None:
-        if self._stored in losses:
-            rule, what, _ = losses[self._stored]
-            line = self.states[self._stored].line
-            when = f"had to store{self._proof}" if self._proof else f"had on disk {at(line)}"
+    def _apply_losses(self, losses: dict[int, tuple[str, str, int]]) -> None:
+        if self._last_stored_place in losses:
+            rule, what, _ = losses[self._last_stored_place]
+            line = self.states[self._last_stored_place].line
+            when = (
+                f"had to store{self._proof_of_storing}"
+                if self._proof_of_storing
+                else f"had on disk {at(line)}"
+            )
             raise BrokenRuleError(rule, f"restarts without {what}, which it {when}", line)
-        for queued in self._queued:
+        for queued in self._durable_messages:
             queued.lost = queued.lost or losses.get(queued.needs)
 
     def restarted(self, disk: Disk) -> None:
         """Records a restart. The restored state counts as stored, and queued messages are gone."""
         self.states.append(disk)
-        self._stored, self._proof, self._queued = len(self.states) - 1, "", []
+        self._last_stored_place, self._proof_of_storing, self._durable_messages = (
+            len(self.states) - 1,
+            "",
+            [],
+        )

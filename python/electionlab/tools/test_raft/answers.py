@@ -24,12 +24,13 @@ _MAX_COUNT = 2**62
 _MAX_MS = 1e12
 _ROLES = ("follower", "candidate", "leader")
 _OFFERS = ("restart", "save")
-_KEYS = ("role", "term", "leader", "last_log_index", "commit_index", "send", "store", "apply",
-         "wake_ms")  # fmt: skip
+_ANSWER_KEYS = (
+    "role", "term", "leader", "last_log_index", "commit_index", "send", "store", "apply", "wake_ms",
+)  # fmt: skip
 _START_KEYS = ("tick_ms", "offers", "election_only")
 #: The fields that the judge reads, besides the term. Each is a bool, a list of entries, or a whole
 #: number with this minimum. Many programs write -1 for a term or a match that does not exist.
-_FIELDS: dict[str, dict[str, Any]] = {
+_MESSAGE_FIELDS: dict[str, dict[str, Any]] = {
     "RequestVote": {"last_log_index": 0, "last_log_term": -1},
     "RequestVoteReply": {"vote_granted": bool},
     "AppendEntries": {
@@ -45,10 +46,10 @@ _FIELDS: dict[str, dict[str, Any]] = {
 #: The type of each such field, whatever the kind of the message.
 JUDGED_FIELDS = {"term": int} | {
     name: int if isinstance(wanted, int) else wanted
-    for fields in _FIELDS.values()
+    for fields in _MESSAGE_FIELDS.values()
     for name, wanted in fields.items()
 }
-_MISSING: Any = object()
+_ABSENT_FIELD: Any = object()
 
 
 class _FieldError(Exception):
@@ -78,16 +79,20 @@ def checked_answer(
         if op == "save":
             _check_keys(answer, ("saved",))
             if "saved" not in answer:
-                raise _FieldError("saved", _MISSING, "must be the state of the process")
+                raise _FieldError("saved", _ABSENT_FIELD, "must be the state of the process")
         elif op != "load":
             _check_step(answer, op, node, nodes)
     except _FieldError as wrong:
         path = shown(wrong.path, 100)
-        what = f"no {path}" if wrong.value is _MISSING else f"{path}={_text(wrong.value, 80)}"
+        what = (
+            f"no {path}"
+            if wrong.value is _ABSENT_FIELD
+            else f"{path}={_value_text(wrong.value, 80)}"
+        )
         raise ProgramError(
             "output",
             f"node {node} answered with {what}: {wrong.allowed} (the request was "
-            f"{_text(request, 200)})",
+            f"{_value_text(request, 200)})",
         ) from None
     return answer
 
@@ -103,7 +108,7 @@ def _check_step(answer: dict[str, Any], op: str, node: int, nodes: int) -> None:
             if value is not None and not (type(value) is int and 0 <= value <= nodes):
                 raise _FieldError(key, value, f"must be 1 to {nodes}, or 0 or null for nobody")
             answer[key] = value or None
-        elif value is None and (key in _KEYS or key in _START_KEYS):
+        elif value is None and (key in _ANSWER_KEYS or key in _START_KEYS):
             del answer[key]
         elif key in ("last_log_index", "commit_index"):
             _check_whole(key, value, 0)
@@ -112,7 +117,9 @@ def _check_step(answer: dict[str, Any], op: str, node: int, nodes: int) -> None:
         elif key == "apply":
             _check_apply(value)
         elif key not in _START_KEYS:
-            raise _unknown(key, value, _KEYS + _START_KEYS if op == "start" else _KEYS)
+            raise _unknown_key_error(
+                key, value, _ANSWER_KEYS + _START_KEYS if op == "start" else _ANSWER_KEYS
+            )
         elif op != "start":
             raise _FieldError(key, value, 'is allowed only in the answer to "start"')
         elif key == "tick_ms":
@@ -121,17 +128,17 @@ def _check_step(answer: dict[str, Any], op: str, node: int, nodes: int) -> None:
             _check_bool(key, value)
         elif type(value) is not list or any(offer not in _OFFERS for offer in value):
             raise _FieldError(key, value, 'must be a list of "restart", "save" or both')
-    if (role := answer.get("role", _MISSING)) not in _ROLES:
+    if (role := answer.get("role", _ABSENT_FIELD)) not in _ROLES:
         raise _FieldError("role", role, 'must be "follower", "candidate" or "leader"')
-    _check_whole("term", answer.get("term", _MISSING), 0)
+    _check_whole("term", answer.get("term", _ABSENT_FIELD), 0)
 
 
 def _check_send(send: Any, node: int, nodes: int) -> None:
     _check_objects("send", send, MAX_MESSAGES)
     for i, sent in enumerate(send):
         try:
-            to, message = sent.get("to", _MISSING), sent.get("message", _MISSING)
-            if len(sent) != 2 or to is _MISSING or message is _MISSING:
+            to, message = sent.get("to", _ABSENT_FIELD), sent.get("message", _ABSENT_FIELD)
+            if len(sent) != 2 or to is _ABSENT_FIELD or message is _ABSENT_FIELD:
                 _check_keys(sent, ("to", "message"))
             if type(to) is not int or not 1 <= to <= nodes or to == node:
                 raise _FieldError("to", to, f"must be a node from 1 to {nodes}, but not the sender")
@@ -146,13 +153,13 @@ def _check_send(send: Any, node: int, nodes: int) -> None:
 
 
 def _check_message(message: dict[str, Any]) -> None:
-    kind = message.get("kind", _MISSING)
+    kind = message.get("kind", _ABSENT_FIELD)
     if type(kind) is not str or not 0 < len(kind) <= 100 or not kind.isprintable():
         raise _FieldError("kind", kind, 'must be a name, such as "RequestVote"')
-    if (fields := _FIELDS.get(kind)) is not None:
-        _check_whole("term", message.get("term", _MISSING), 0)
+    if (fields := _MESSAGE_FIELDS.get(kind)) is not None:
+        _check_whole("term", message.get("term", _ABSENT_FIELD), 0)
         for name, wanted in fields.items():
-            if (value := message.get(name, _MISSING)) is _MISSING:
+            if (value := message.get(name, _ABSENT_FIELD)) is _ABSENT_FIELD:
                 continue
             if wanted is list:
                 message[name] = _entries(value)
@@ -170,7 +177,7 @@ def _entries(entries: Any) -> Any:
         return []
     _check_objects("entries", entries, MAX_APPLIED)
     for i, entry in enumerate(entries):
-        term = entry.get("term", _MISSING)
+        term = entry.get("term", _ABSENT_FIELD)
         if type(term) is not int or term < 0:
             _check_whole(f"entries[{i}].term", term, 0)
         entry.setdefault("value", None)
@@ -182,7 +189,7 @@ def _check_apply(applied: Any) -> None:
     for i, entry in enumerate(applied):
         try:
             _check_keys(entry, ("index", "value"))
-            _check_whole("index", entry.get("index", _MISSING), 1)
+            _check_whole("index", entry.get("index", _ABSENT_FIELD), 1)
             entry.setdefault("value", None)
             _check_values(entry, MAX_NESTING)
         except _FieldError as wrong:
@@ -219,10 +226,10 @@ def _check_objects(name: str, value: Any, limit: int) -> None:
 def _check_keys(found: dict[str, Any], known: tuple[str, ...]) -> None:
     for key, value in found.items():
         if key not in known:
-            raise _unknown(key, value, known)
+            raise _unknown_key_error(key, value, known)
 
 
-def _unknown(key: str, value: Any, known: tuple[str, ...]) -> _FieldError:
+def _unknown_key_error(key: str, value: Any, known: tuple[str, ...]) -> _FieldError:
     close = difflib.get_close_matches(key[:100].lower(), known, 1)
     hint = f'did you mean "{close[0]}"? The' if close else "the"
     return _FieldError(key, value, f"there is no such field; {hint} fields are {', '.join(known)}")
@@ -243,5 +250,5 @@ def _check_time(name: str, value: Any, minimum: float) -> None:
         raise _FieldError(name, value, f"must be milliseconds from {minimum:g} to {_MAX_MS:g}")
 
 
-def _text(value: Any, limit: int) -> str:
+def _value_text(value: Any, limit: int) -> str:
     return shown(json.dumps(value, separators=(",", ":")), limit)

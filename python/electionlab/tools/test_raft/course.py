@@ -24,17 +24,17 @@ _ADAPTER = Path(__file__).with_name("course_adapter")
 #: The first build also compiles Go's standard library, which takes about 20 CPU seconds.
 _BUILD_TIMEOUT_S = 600.0
 _ENV = {"GOMAXPROCS": "1"}
-_MAKE = re.compile(r"^func Make\(\s*\w+\s+\[\]\*labrpc\.ClientEnd", re.M)
+_MAKE_FUNCTION = re.compile(r"^func Make\(\s*\w+\s+\[\]\*labrpc\.ClientEnd", re.M)
 #: The course's tester has files in the raft package whose names do not end in _test.go.
-_TESTER = re.compile(r"^type (config|Test|rfsrv|Rfproxy) struct", re.M)
+_TESTER_TYPE = re.compile(r"^type (config|Test|rfsrv|Rfproxy) struct", re.M)
 _TESTER_FILES = ("config.go", "test.go", "server.go", "proxy.go")
-_IMPORTS = re.compile(r'^import\s*(\((?://.*|[^)])*\)|.*")', re.M)
-_IMPORT = re.compile(r'//.*|/\*(?s:.*?)\*/|"([^"\n]+)"')
+_IMPORT_BLOCK = re.compile(r'^import\s*(\((?://.*|[^)])*\)|.*")', re.M)
+_IMPORT_PATH = re.compile(r'//.*|/\*(?s:.*?)\*/|"([^"\n]+)"')
 #: The packages of the course that the adapter replaces.
 _STAND_INS = {"labrpc": "labrpc/labrpc.go", "tester1": "tester/tester.go"}
 
 #: Changes to Go's runtime as (file, text, replacement). They exist only in an overlay of the build.
-_RUNTIME = (
+_RUNTIME_PATCHES = (
     # For synctest, waiting for a mutex or for a global channel is not being idle, so time would
     # stand still for ever if a solution slept with its mutex held.
     ("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
@@ -92,7 +92,7 @@ def build(folder: str | os.PathLike[str]) -> Built:
         ProgramError: The solution does not compile, or it misbehaves as soon as it runs.
     """
     require_processes()
-    files = _module(_find_package(Path(folder)))
+    files = _module_files(_find_package(Path(folder)))
     go, version = golang.compiler()
     ours = [Path(__file__), Path(course_probe.__file__), *sorted(_ADAPTER.rglob("*.go"))]
     inputs = repr([version, sorted(files.items()), [_read(file) for file in ours]])
@@ -128,7 +128,7 @@ def _sources(package: Path) -> dict[str, str]:
     """Returns the texts of a package's Go files by name, without the tests and the tester."""
     files = (file for file in sorted(package.glob("[!._]*.go")) if file.is_file())
     texts = {file.name: _read(file) for file in files if not file.name.endswith("_test.go")}
-    tester = [name for name in _TESTER_FILES if _TESTER.search(texts.get(name, ""))]
+    tester = [name for name in _TESTER_FILES if _TESTER_TYPE.search(texts.get(name, ""))]
     return {name: text for name, text in texts.items() if name not in tester}
 
 
@@ -138,7 +138,7 @@ def _find_package(folder: Path) -> Path:
     found = []
     for parent, children, _ in os.walk(folder):
         children[:] = sorted(child for child in children if not child.startswith("."))
-        if any(_MAKE.search(text) for text in _sources(Path(parent)).values()):
+        if any(_MAKE_FUNCTION.search(text) for text in _sources(Path(parent)).values()):
             found.append(Path(parent))
             children.clear()
     if not found:
@@ -154,7 +154,7 @@ def _find_package(folder: Path) -> Path:
     return found[0].resolve()
 
 
-def _module(package: Path) -> dict[str, str]:
+def _module_files(package: Path) -> dict[str, str]:
     """Returns the files of a Go module with the solution and the adapter."""
     root = next((up for up in (package, *package.parents) if (up / "go.mod").is_file()), None)
     is_module = root is not None
@@ -193,7 +193,7 @@ def _module(package: Path) -> dict[str, str]:
     labrpc = f"{module}/electionlab/labrpc"
     for folder in queue:
         for name, text in _sources(folder).items():
-            copy = _IMPORTS.sub(lambda block: _IMPORT.sub(relocate, block[0]), text)
+            copy = _IMPORT_BLOCK.sub(lambda block: _IMPORT_PATH.sub(relocate, block[0]), text)
             # On the line of the package clause, so that the compiler's line numbers stay right.
             first = rf'\g<0>; import _ "{labrpc}"'
             files[inside(folder, name)] = re.sub(r"(?m)^package \w+", first, copy, count=1)
@@ -205,10 +205,10 @@ def _module(package: Path) -> dict[str, str]:
 
 def _compile(go: str, scratch: Path, program: Path) -> list[str]:
     """Compiles the module in ``scratch``, and returns notes for the user."""
-    library = Path(_go(go, scratch, "env", "GOROOT").strip(), "src")
+    library = Path(_run_go(go, scratch, "env", "GOROOT").strip(), "src")
     overlay = {str(library / "runtime/electionlab.go"): str(_ADAPTER / "runtime/electionlab.go")}
     notes = set()
-    for name, old, new in _RUNTIME:
+    for name, old, new in _RUNTIME_PATCHES:
         text = _read(Path(overlay.get(str(library / name), library / name)))
         if old not in text:
             notes.add(
@@ -219,11 +219,11 @@ def _compile(go: str, scratch: Path, program: Path) -> list[str]:
         overlay[str(library / name)] = str(_write(scratch / "library" / name, changed))
     listing = _write(scratch / "overlay.json", json.dumps({"Replace": overlay}))
     options = ("-mod=mod", "-trimpath", "-buildvcs=false", f"-overlay={listing}", f"-o={program}")
-    _go(go, scratch / "module", "build", *options, *golang.FAST_BUILD, "./electionlab")
+    _run_go(go, scratch / "module", "build", *options, *golang.FAST_BUILD, "./electionlab")
     return list(notes)
 
 
-def _go(go: str, folder: Path, *arguments: str) -> str:
+def _run_go(go: str, folder: Path, *arguments: str) -> str:
     try:
         done = subprocess.run(
             [go, *arguments],

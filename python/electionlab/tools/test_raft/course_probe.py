@@ -20,7 +20,7 @@ _STEP_MS = 20.0
 #: Larger than any term or index of the run, so that a proposed value is known wherever it appears.
 _FIRST_VALUE = 700_001
 #: What the names of the fields look like, in lower case and without their struct's name.
-_NAMES = {
+_FIELD_NAME_PATTERNS = {
     "term": r"^(cur\w*|leaders?|candidates?|followers?|voter|peer|my|reply|entry|command)?term$",
     "leader_commit": r"commit",
     "last_log_term": r"last.*term|logterm",
@@ -30,7 +30,7 @@ _NAMES = {
     "vote_granted": r"grant|^(is)?voted?$",
     "success": r"^(is)?(succ|ok$|accept)",
 }
-_ENUM = r"err|stat|result|code|type|reason|outcome"
+_ENUM_NAME_PATTERN = r"err|stat|result|code|type|reason|outcome"
 #: The fields of each kind's request, and the flag of its reply.
 _FIELDS = {
     "RequestVote": (("last_log_term", "last_log_index"), "vote_granted"),
@@ -70,12 +70,12 @@ class _Run:
         self._processes = processes
         self._now_ms = 0.0
         self._answers: dict[int, Fields] = {}
-        self._flying: list[tuple[int, int, Fields]] = []
-        self._open: dict[str, _Call] = {}
-        self._cut_off: int | None = None
-        self._settled = False
+        self._messages_in_flight: list[tuple[int, int, Fields]] = []
+        self._open_calls: dict[str, _Call] = {}
+        self._isolated_node: int | None = None
+        self._logs_settled = False
         #: Whether all logs were equal and committed before the last proposal.
-        self._expecting = False
+        self._settled_before_proposal = False
         self.calls: list[_Call] = []
         #: The index that Start returned and the leader's term, for each proposed value.
         self.proposed: dict[int, tuple[int | None, int]] = {}
@@ -83,56 +83,58 @@ class _Run:
 
     def play(self) -> None:
         for node in _NODES:
-            self._ask(node, op="start", node=node, nodes=len(_NODES), seed=7919 * node, stored=None)
+            self._ask_node(
+                node, op="start", node=node, nodes=len(_NODES), seed=7919 * node, stored=None
+            )
         for _ in range(3):
-            self._pass(10_000, self._leader)
-            self._cut_off = None
-            self._pass(600)
+            self._pass_time(10_000, self._leader)
+            self._isolated_node = None
+            self._pass_time(600)
             if not (leader := self._leader()):
                 return
             term = self._answers[leader]["term"]
             for second in (False, True):
-                self._expecting = second
+                self._settled_before_proposal = second
                 value = _FIRST_VALUE + len(self.proposed)
-                answer = self._ask(leader, op="propose", value=value)
+                answer = self._ask_node(leader, op="propose", value=value)
                 self.proposed[value] = answer.get("last_log_index"), term
-                self._pass(400)
-            self._settled = True
-            self._pass(400)
-            self._settled = self._expecting = False
+                self._pass_time(400)
+            self._logs_settled = True
+            self._pass_time(400)
+            self._logs_settled = self._settled_before_proposal = False
             for call in self.calls:
                 if not call.leads and (call.sender, call.term) == (leader, term):
                     call.agreed = True
-            self._cut_off = leader
+            self._isolated_node = leader
         # Requests of an old term show what a refusal looks like.
         old = {(c.message["method"], c.leads): c for c in self.calls if c.term < term and c.agreed}
         for call in old.values():
             again = dataclasses.replace(call, reply=None, agreed=False, settled=False, right={})
-            self._open[call.message["wire"].split()[0]] = again
+            self._open_calls[call.message["wire"].split()[0]] = again
             self.calls.append(again)
             to = next(node for node in _NODES if node != call.sender)
-            self._ask(to, op="message", message=call.message, **{"from": call.sender})
+            self._ask_node(to, op="message", message=call.message, **{"from": call.sender})
 
     def _leader(self) -> int | None:
         leaders = [node for node in _NODES if self._answers[node]["role"] == "leader"]
-        return next((node for node in leaders if node != self._cut_off), None)
+        return next((node for node in leaders if node != self._isolated_node), None)
 
-    def _pass(self, ms: float, done: Callable[[], object] = lambda: False) -> None:
+    def _pass_time(self, ms: float, done: Callable[[], object] = lambda: False) -> None:
         end_ms = self._now_ms + ms
         while self._now_ms < end_ms and not done():
             self._now_ms += _STEP_MS
             for node in _NODES:
-                if node != self._cut_off:
-                    self._ask(node, op="timer")
+                if node != self._isolated_node:
+                    self._ask_node(node, op="timer")
                 # The limit is for solutions that answer every reply with a new request.
                 for _ in range(50):
-                    if not self._flying:
+                    if not self._messages_in_flight:
                         break
-                    sender, to, message = self._flying.pop(0)
-                    if self._cut_off not in (sender, to):
-                        self._ask(to, op="message", message=message, **{"from": sender})
+                    sender, to, message = self._messages_in_flight.pop(0)
+                    if self._isolated_node not in (sender, to):
+                        self._ask_node(to, op="message", message=message, **{"from": sender})
 
-    def _ask(self, node: int, /, **request: Any) -> Fields:
+    def _ask_node(self, node: int, /, **request: Any) -> Fields:
         line = json.dumps({**request, "now_ms": self._now_ms}).encode()
         answer = self._answers[node] = self._processes[node].ask(line)
         self.stores |= "store" in answer
@@ -140,15 +142,17 @@ class _Run:
         for sent in answer.get("send", ()):
             message = sent["message"]
             name = message["wire"].split()[0]
-            self._flying.append((node, sent["to"], message))
+            self._messages_in_flight.append((node, sent["to"], message))
             if message["kind"] == "Request":
                 leads = answer["role"] == "leader"
-                call = self._open[name] = _Call(message, node, answer["term"], leads, self._settled)
-                call.agreed = True if leads and self._expecting else None
+                call = self._open_calls[name] = _Call(
+                    message, node, answer["term"], leads, self._logs_settled
+                )
+                call.agreed = True if leads and self._settled_before_proposal else None
                 self.calls.append(call)
             else:
-                self._open[name].reply = message["fields"]
-                self._open[name].reply_term = answer["term"]
+                self._open_calls[name].reply = message["fields"]
+                self._open_calls[name].reply_term = answer["term"]
         return answer
 
 
@@ -207,10 +211,10 @@ def learn(command: Sequence[str], env: Mapping[str, str]) -> Fields:
     if renumbered:
         notes.append("The solution does not count its no-ops, but the indexes shown here do.")
     methods: dict[str, list[Fields]] = {}
-    for (method, when), (kind, calls) in _groups(run.calls).items():
-        reading = _reading(kind, calls, entries, entry, election_only)
+    for (method, when), (kind, calls) in _group_calls(run.calls).items():
+        reading = _locate_fields(kind, calls, entries, entry, election_only)
         methods.setdefault(method, []).append({**reading, "when": dict(when)})
-        notes += _missing(method, reading, election_only)
+        notes += _missing_field_notes(method, reading, election_only)
     return {
         "election_only": election_only,
         "renumbered": renumbered,
@@ -233,7 +237,7 @@ def _find_entries(run: _Run) -> tuple[str | None, dict[str, Fields]]:
     ]
     if len({(path, inner) for path, inner, _, _ in found}) != 1:
         return None, {}
-    term = _number("term", [(entry, term) for _, _, entry, term in found], [])
+    term = _locate_number("term", [(entry, term) for _, _, entry, term in found], [])
     if term is None:
         return None, {}
     return found[0][0], {"term": term, "value": {"path": found[0][1]}}
@@ -270,14 +274,14 @@ def _work_out_right_values(
     return log
 
 
-def _groups(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]]:
+def _group_calls(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]]:
     """Returns the kind and the calls for each method and each value of the flags that matter."""
     groups: dict[tuple[str, Any], list[_Call]] = {}
     seen = {
         (call.message["method"], path, value)
         for call in calls
         for path, value in call.args.items()
-        if isinstance(value, bool) and (not call.leads or "beat" in _name(path))
+        if isinstance(value, bool) and (not call.leads or "beat" in _field_name(path))
     }
     for call in calls:
         method = call.message["method"]
@@ -303,7 +307,7 @@ def _groups(calls: list[_Call]) -> dict[tuple[str, Any], tuple[str, list[_Call]]
     return {key: (kinds[key], group) for key, group in groups.items()}
 
 
-def _reading(
+def _locate_fields(
     kind: str, calls: list[_Call], entries: str | None, entry: Fields, election_only: bool
 ) -> Fields:
     """Returns where one kind of request and its reply keep the fields of Figure 2."""
@@ -317,13 +321,13 @@ def _reading(
         # A heartbeat may name any position, so requests with entries are better evidence.
         evidence = carriers if carriers and name.startswith("prev") else calls
         samples = [(call.args, call.right.get(name)) for call in evidence]
-        if kind == "PreVote" and not _number(name, samples, []):
+        if kind == "PreVote" and not _locate_number(name, samples, []):
             samples = [(call.args, call.term + 1) for call in calls]
         trusted = kind != "AppendEntries" or bool(carriers) or not name.startswith("prev")
-        if source := _number(name, samples, [one["path"] for one in args.values()], trusted):
+        if source := _locate_number(name, samples, [one["path"] for one in args.values()], trusted):
             args[name] = source
     replies = [call for call in calls if call.reply is not None]
-    term = _number("term", [(call.reply or {}, call.reply_term) for call in replies], [])
+    term = _locate_number("term", [(call.reply or {}, call.reply_term) for call in replies], [])
     reply = {"term": term} if term else {}
     if kind == "AppendEntries" and not carriers and "prev_log_index" not in args:
         if entries or election_only:
@@ -332,16 +336,16 @@ def _reading(
         args["entries"] = {"path": entries}
     if kind == "PreVote":
         flag = "vote_granted"
-    if flag and (source := _flag(flag, replies)):
+    if flag and (source := _locate_flag(flag, replies)):
         reply[flag] = source
     return {"kind": kind, "args": args, "reply": reply, "entry": entry}
 
 
-def _name(path: str) -> str:
+def _field_name(path: str) -> str:
     return path.rpartition(".")[2].lower().replace("_", "")
 
 
-def _number(
+def _locate_number(
     name: str, samples: list[tuple[Fields, int | None]], taken: list[str], trusted: bool = True
 ) -> Fields | None:
     """Returns the path of a number and what to add to it, or None if that is not certain.
@@ -362,8 +366,10 @@ def _number(
     }
     allowed = [{0}] if is_term else [{0}, {1}, {-1}]
     fitting = [path for path in adds if set(adds[path]) in allowed]
-    exact = [path for path in adds if _name(path) == _name(name)]
-    named = exact or [path for path in adds if re.search(_NAMES[name], _name(path))]
+    exact = [path for path in adds if _field_name(path) == _field_name(name)]
+    named = exact or [
+        path for path in adds if re.search(_FIELD_NAME_PATTERNS[name], _field_name(path))
+    ]
     if named or len({right for _, right in known}) < 2:
         fitting = [path for path in fitting if path in named]
     if len(fitting) == 1:
@@ -375,7 +381,7 @@ def _number(
     return None
 
 
-def _flag(name: str, calls: list[_Call]) -> Fields | None:
+def _locate_flag(name: str, calls: list[_Call]) -> Fields | None:
     """Returns where a reply says yes or no, and the values for yes, or None if it is unclear."""
     values: dict[str, dict[bool | None, set[Any]]] = {}
     for call in calls:
@@ -384,7 +390,7 @@ def _flag(name: str, calls: list[_Call]) -> Fields | None:
                 values.setdefault(path, {True: set(), False: set(), None: set()})
                 values[path][call.agreed].add(value)
     types = {path: type(value) for call in calls for path, value in (call.reply or {}).items()}
-    named = [path for path in values if re.search(_NAMES[name], _name(path))]
+    named = [path for path in values if re.search(_FIELD_NAME_PATTERNS[name], _field_name(path))]
     if len(flags := [path for path in named if types[path] is bool]) == 1:
         return {"path": flags[0], "yes": [True]}
     yes = {
@@ -393,13 +399,13 @@ def _flag(name: str, calls: list[_Call]) -> Fields | None:
         if len(seen[True]) == 1 and seen[False] and not seen[True] & seen[False]
     }
     # A number or an empty text may differ by chance, so it needs a name that fits.
-    named += [path for path in values if re.search(_ENUM, _name(path))]
+    named += [path for path in values if re.search(_ENUM_NAME_PATTERN, _field_name(path))]
     texts = [path for path in yes if types[path] is str and yes[path] != [""]]
     telling = [path for path in yes if types[path] is bool or path in named] or texts
     return {"path": telling[0], "yes": yes[telling[0]]} if len(telling) == 1 else None
 
 
-def _missing(method: str, reading: Fields, election_only: bool) -> list[str]:
+def _missing_field_notes(method: str, reading: Fields, election_only: bool) -> list[str]:
     """Returns a note if fields of Figure 2 were not found in a method's structs."""
     kind = reading["kind"]
     if kind == "Other" or "term" not in reading["args"]:

@@ -41,7 +41,7 @@ NO_CRASH = "no_crash"
 ONLY_ELECTS = "the program only elects"
 
 #: The rules that a node breaks if it forgets something in a restart.
-_STORED_RULES = (
+_PERSISTENCE_RULES = (
     "one_vote_per_term", "vote_for_up_to_date_log", "acknowledged_entries_kept",
     "no_committed_entry_lost",
 )  # fmt: skip
@@ -121,7 +121,7 @@ class Judge(Replay):
         disks = dict.fromkeys(names, Disk())
         record = Record("program", [], names, voters=(tuple(names), ()), disks=disks)
         super().__init__(record, lenient=False, words=rules.Wording("node", at))
-        self._at = at
+        self._name_line = at
         # It is safe to skip terms, and to start in any term.
         self._highest_term = 2**64
         self._nodes = {int(name): _Node(server) for name, server in self._servers.items()}
@@ -129,22 +129,22 @@ class Judge(Replay):
         self.broken: BrokenRuleError | None = None
         self._line = 0
         #: Whether the logs can be followed.
-        self._logs = True
+        self._follows_logs = True
         #: Whether a message of an unknown kind was sent. It may do the work of the known ones.
-        self._foreign = False
+        self._saw_unknown_kind = False
         #: The log of each term's leader, as far as it is known.
-        self._led: dict[int, Log] = {}
+        self._leader_logs: dict[int, Log] = {}
         #: The requests for real votes. Some programs also use RequestVote for their pre-votes.
-        self._ballots: set[Hashable] = set()
+        self._real_vote_requests: set[Hashable] = set()
         #: For each reply that says yes, the highest index that it may stand for in each term.
-        self._replies: dict[Hashable, dict[int, int]] = {}
-        self._proposed: set[int] = set()
+        self._reply_indexes: dict[Hashable, dict[int, int]] = {}
+        self._proposed_values: set[int] = set()
         #: The value and line of each (index, term), and the value, node and line of each index.
-        self._values: dict[tuple[int, int | None], tuple[Any, int]] = {}
-        self._applied: dict[int, tuple[Any, str, int]] = {}
+        self._entry_values: dict[tuple[int, int | None], tuple[Any, int]] = {}
+        self._applied_values: dict[int, tuple[Any, str, int]] = {}
         self._has_peers = nodes > 1
         if nodes == 1:
-            self._lose_logs("a single node sends no messages")
+            self._stop_following_logs("a single node sends no messages")
 
     def read(self, steps: Iterable[Step]) -> Judge:
         """Judges the next steps up to the first violation, which becomes `broken`."""
@@ -168,36 +168,36 @@ class Judge(Replay):
         try:
             if step.crash:
                 raise BrokenRuleError(NO_CRASH, "crashes")
-            self._step(n, step.request, answer)
+            self._judge_step(n, step.request, answer)
             _check_commit_index(step)
         except BrokenRuleError as broken:
             text = broken.description
-            if 0 < broken.earlier < n.started < self._line and broken.rule in _STORED_RULES:
-                text += f" (it restarted {self._at(n.started)})"
+            if 0 < broken.earlier < n.started < self._line and broken.rule in _PERSISTENCE_RULES:
+                text += f" (it restarted {self._name_line(n.started)})"
             error = BrokenRuleError(broken.rule, text, broken.earlier)
             raise error.by(n.server.name, self._line) from None
 
     def _event(self, n: _Node, kind: str = "state", **shown: Any) -> RaftEvent:
         return RaftEvent(self._line, n.server.name, kind, **shown)
 
-    def _give_up(self, names: tuple[str, ...], reason: str) -> None:
+    def _give_up_rules(self, names: tuple[str, ...], reason: str) -> None:
         for rule in names:
             self.gaps.setdefault(rule, reason)
 
-    def _lose_logs(self, reason: str) -> None:
+    def _stop_following_logs(self, reason: str) -> None:
         """Stops following the logs. Empty logs satisfy all of the replay's rules."""
-        self._give_up(_LOG_RULES, reason)
-        self._logs = False
+        self._give_up_rules(_LOG_RULES, reason)
+        self._follows_logs = False
         self._commits.clear()
         for n in self._nodes.values():
             n.server.log, n.sure, n.stable = Log(), 0, 0
 
-    def _step(self, n: _Node, request: _Body, answer: _Body) -> None:
+    def _judge_step(self, n: _Node, request: _Body, answer: _Body) -> None:
         s, term, leads = n.server, answer["term"], answer["role"] == "leader"
         if (op := request["op"]) == "start":
-            self._start(n, request["stored"], answer)
+            self._judge_start(n, request["stored"], answer)
         elif op == "propose":
-            self._proposed.add(request["value"])
+            self._proposed_values.add(request["value"])
         if "store" in answer:
             write = _Write(
                 answer["store"], self._line, n.promise, s.log, n.stable, n.hidden, s.commit
@@ -207,35 +207,35 @@ class Judge(Replay):
             self.judge(self._event(n, term=term, role="leader" if leads else "follower"))
         sends = answer.get("send", ())
         if op == "message":
-            sends = self._handle(n, request["from"], request["message"], sends, term)
+            sends = self._handle_message(n, request["from"], request["message"], sends, term)
         if sends:
-            self._sent_all(n, sends, answer)
+            self._judge_sends(n, sends, answer)
         # Most steps change nothing of the following, and a call costs more than its condition.
         if term > s.term:
-            self._enter(n, term)
+            self._enter_term(n, term)
         if leads:
-            self._lead(n)
+            self._become_leader(n)
         elif s.role == "leader":
             self.judge(self._event(n, role="follower"))
-        if self._logs and (last := answer.get("last_log_index", n.sure)) != n.sure:
-            self._ends_at(n, last, "says that its log ends")
+        if self._follows_logs and (last := answer.get("last_log_index", n.sure)) != n.sure:
+            self._check_log_end(n, last, "says that its log ends")
         if (commit := answer.get("commit_index", 0)) > s.commit:
-            self._claim(n, s.log, commit)
+            self._judge_commit(n, s.log, commit)
         for entry in answer.get("apply", ()):
-            self._apply(n, entry["index"], entry.get("value"))
+            self._judge_apply(n, entry["index"], entry.get("value"))
 
-    def _start(self, n: _Node, stored: Any, answer: _Body) -> None:
+    def _judge_start(self, n: _Node, stored: Any, answer: _Body) -> None:
         s, term = n.server, answer["term"]
         if answer.get("election_only"):
-            self._lose_logs(ONLY_ELECTS)
-            self._give_up(_APPLY_RULES, ONLY_ELECTS)
+            self._stop_following_logs(ONLY_ELECTS)
+            self._give_up_rules(_APPLY_RULES, ONLY_ELECTS)
         while n.stores and n.stores[-1].stored != stored:
-            self._undo(n, n.stores.pop())
+            self._undo_write(n, n.stores.pop())
         promised, line, vote = n.promise
         if term < promised:
             description = (
                 f"restarts in term {term}, but it had to store term {promised} before its "
-                f"message {self._at(line)}"
+                f"message {self._name_line(line)}"
             )
             raise BrokenRuleError("term_never_decreases", description, line)
         if term != s.term:
@@ -244,71 +244,73 @@ class Judge(Replay):
         s.vote, n.started = vote if term == promised else NOBODY, self._line
         n.sure, n.applied, n.heard = n.stable, 0, min(n.heard, term)
 
-    def _undo(self, n: _Node, write: _Write) -> None:
+    def _undo_write(self, n: _Node, write: _Write) -> None:
         """Forgets what has waited for a write that is lost: messages, commits and applies."""
         s, since = n.server, write.line
         n.promise, n.hidden = write.promise, write.hidden
-        if self._logs:
+        if self._follows_logs:
             s.log, n.stable, s.commit = write.log, write.stable, write.commit
         self._commits = [c for c in self._commits if c[2].server != s.name or c[2].line < since]
-        self._applied = {i: a for i, a in self._applied.items() if a[1] != s.name or a[2] < since}
+        self._applied_values = {
+            i: a for i, a in self._applied_values.items() if a[1] != s.name or a[2] < since
+        }
 
     # --- elections ---
 
-    def _enter(self, n: _Node, term: int) -> None:
+    def _enter_term(self, n: _Node, term: int) -> None:
         if term > n.server.term:
             self.judge(self._event(n, term=term, role="follower"))
 
-    def _promise(self, n: _Node) -> None:
+    def _record_promise(self, n: _Node) -> None:
         s = n.server
         if (s.term, s.vote) != (n.promise.term, n.promise.vote):
             n.promise = _Promise(s.term, self._line, s.vote)
 
-    def _run(self, n: _Node) -> None:
+    def _become_candidate(self, n: _Node) -> None:
         s = n.server
         if s.vote not in (NOBODY, s.name):
             line = s.votes[s.term]
             description = (
                 f"runs for election in term {s.term}, but it had granted its vote of that term to "
-                f"node {s.vote} {self._at(line)}"
+                f"node {s.vote} {self._name_line(line)}"
             )
             raise BrokenRuleError("one_vote_per_term", description, line)
         if s.vote == NOBODY:
             s.vote, s.votes[s.term] = s.name, self._line
 
-    def _lead(self, n: _Node) -> None:
+    def _become_leader(self, n: _Node) -> None:
         s = n.server
         if s.led != s.term:
-            if self._foreign and not self._ballots:
-                self._give_up(_VOTE_RULES, "the program elects without RequestVote")
-                self._lose_logs("the program elects without RequestVote")
+            if self._saw_unknown_kind and not self._real_vote_requests:
+                self._give_up_rules(_VOTE_RULES, "the program elects without RequestVote")
+                self._stop_following_logs("the program elects without RequestVote")
             s.role, s.log = "candidate", s.log.prefix(n.sure)
             self.judge(self._event(n, role="leader"))
-            self._run(n)
-            self._led[s.term], n.hidden = s.log, s.term
+            self._become_candidate(n)
+            self._leader_logs[s.term], n.hidden = s.log, s.term
         s.role = "leader"
 
     def _count_votes(self, s: Server) -> None:
         if "leader_has_quorum" not in self.gaps:
             super()._count_votes(s)
 
-    def _asks(self, n: _Node, to: str, body: _Body) -> None:
+    def _judge_vote_request(self, n: _Node, to: str, body: _Body) -> None:
         s = n.server
-        self._ballots.add(_key(s.name, to, body))
+        self._real_vote_requests.add(_message_key(s.name, to, body))
         last, last_term = _position(body, "last_log_index", "last_log_term")
-        if last is None and self._logs:
-            self._lose_logs("RequestVote has no last_log_index and last_log_term")
+        if last is None and self._follows_logs:
+            self._stop_following_logs("RequestVote has no last_log_index and last_log_term")
         if body["term"] < s.term:
             return
-        self._run(n)
-        self._promise(n)
+        self._become_candidate(n)
+        self._record_promise(n)
         # A repeated or delayed request may describe a log that has changed since.
-        if self._logs and last is not None and n.heard < s.term:
-            self._ends_at(n, last, "says in a RequestVote that its log ends")
-            self._has_term("a RequestVote", s.log, last, last_term)
+        if self._follows_logs and last is not None and n.heard < s.term:
+            self._check_log_end(n, last, "says in a RequestVote that its log ends")
+            self._check_entry_term("a RequestVote", s.log, last, last_term)
         n.heard = s.term
 
-    def _votes(self, n: _Node, to: str, body: _Body) -> None:
+    def _judge_vote(self, n: _Node, to: str, body: _Body) -> None:
         s = n.server
         last, last_term = _position(body, "last_log_index", "last_log_term")
         m = Message("VoteRequest", to, s.name, body["term"], at=last, at_term=last_term)
@@ -317,12 +319,12 @@ class Judge(Replay):
         longest, s.log = s.log, s.log.prefix(0 if settled else n.sure)
         s.request = Request(m, self._line, Log(), s.log, 0)
         try:
-            self._grant(s, self._event(n), to)
+            self._grant_vote(s, self._event(n), to)
         except BrokenRuleError as broken:
             if broken.rule == "one_vote_per_term" and s.vote == s.name:
                 broken.description = (
                     f"grants its vote of term {s.term} to node {to}, but it had granted it to "
-                    f"itself {self._at(broken.earlier)}"
+                    f"itself {self._name_line(broken.earlier)}"
                 )
             if broken.rule != "vote_for_up_to_date_log":
                 raise
@@ -330,20 +332,20 @@ class Judge(Replay):
             ends = f"ends with entry {last} of term {last_term}" if last else "is empty"
             description = (
                 f"votes for node {to}, whose log {ends}, although it had entry {n.sure} of term "
-                f"{s.log.term_at(n.sure)} {self._at(n.sure_line)}"
+                f"{s.log.term_at(n.sure)} {self._name_line(n.sure_line)}"
             )
             raise BrokenRuleError(broken.rule, description, n.sure_line) from None
         s.log, s.request = longest, None
 
     # --- messages ---
 
-    def _handle(
+    def _handle_message(
         self, n: _Node, source: int, body: _Body, sends: Sequence[_Body], term: int
     ) -> Sequence[_Body]:
         """Judges the arrival of a message and the reply to it. Returns the other messages."""
         s, kind, sender = n.server, body["kind"], str(source)
         if kind in ("RequestVoteReply", "AppendEntriesReply"):
-            self._count(n, sender, body)
+            self._count_reply(n, sender, body)
         if (reply_kind := _REPLY_KINDS.get(kind)) is None:
             return sends
         replies, others = [], []
@@ -352,22 +354,25 @@ class Judge(Replay):
                 replies.append(sent["message"])
             else:
                 others.append(sent)
-        if kind == "RequestVote" and _key(sender, s.name, body) not in self._ballots:
+        if (
+            kind == "RequestVote"
+            and _message_key(sender, s.name, body) not in self._real_vote_requests
+        ):
             return others
         if kind == "RequestVote" and not replies:
             # Such as "RequestVoteResponse". It may be a vote, which the candidate may count.
             for other in (sent["message"]["kind"] for sent in others if sent["to"] == source):
                 if other not in ("RequestVote", "PreVote", *_FROM_LEADER):
                     reason = f"RequestVote is answered with {other} instead of RequestVoteReply"
-                    self._give_up(_VOTE_RULES, reason)
+                    self._give_up_rules(_VOTE_RULES, reason)
         if term > s.term:
-            self._enter(n, min(body["term"], term))
+            self._enter_term(n, min(body["term"], term))
         if kind in _FROM_LEADER and body["term"] == s.term:
             n.heard = s.term
-            if self._logs and body.get("entries") and not replies:
-                self._lose_logs("an AppendEntries gets no AppendEntriesReply at once")
-            if self._logs and s.log != self._led[s.term]:
-                n.sure = min(n.sure, s.log.common(self._led[s.term]))
+            if self._follows_logs and body.get("entries") and not replies:
+                self._stop_following_logs("an AppendEntries gets no AppendEntriesReply at once")
+            if self._follows_logs and s.log != self._leader_logs[s.term]:
+                n.sure = min(n.sure, s.log.common(self._leader_logs[s.term]))
                 n.stable = min(n.stable, n.sure)
         for reply in replies:
             if not self._says_yes(reply):
@@ -376,37 +381,38 @@ class Judge(Replay):
                 raise rules.stale_term(sender, body["term"], s.term, s.term_line, self._words)
             if body["term"] > s.term:
                 description = (
-                    f"accepts {_a(kind)} of term {body['term']}, but stays in term {s.term}"
+                    f"accepts {_with_article(kind)} of term {body['term']}, "
+                    f"but stays in term {s.term}"
                 )
                 raise BrokenRuleError("newer_term_adopted", description)
             index = 0
             if kind == "RequestVote":
-                self._votes(n, sender, body)
-            elif self._logs:
-                index = self._appends(n, sender, body, _whole(reply, "match_index"))
-            self._promise(n)
-            meanings = self._replies.setdefault(_key(s.name, sender, reply), {})
+                self._judge_vote(n, sender, body)
+            elif self._follows_logs:
+                index = self._judge_append(n, sender, body, _whole_number(reply, "match_index"))
+            self._record_promise(n)
+            meanings = self._reply_indexes.setdefault(_message_key(s.name, sender, reply), {})
             meanings[s.term] = max(index, meanings.get(s.term, 0))
         return others
 
     def _says_yes(self, reply: _Body) -> bool:
         if reply["kind"] == "RequestVoteReply":
             if "vote_granted" not in reply:
-                self._give_up(_VOTE_RULES, "RequestVoteReply has no vote_granted")
+                self._give_up_rules(_VOTE_RULES, "RequestVoteReply has no vote_granted")
             return bool(reply.get("vote_granted"))
         if reply["kind"] == "AppendEntriesReply" and "success" not in reply:
-            self._lose_logs("AppendEntriesReply has no success")
+            self._stop_following_logs("AppendEntriesReply has no success")
         return reply["kind"] == "AppendEntriesReply" and bool(reply.get("success"))
 
-    def _count(self, n: _Node, sender: str, reply: _Body) -> None:
+    def _count_reply(self, n: _Node, sender: str, reply: _Body) -> None:
         s = n.server
-        index = self._replies.get(_key(sender, s.name, reply), {}).get(s.term)
+        index = self._reply_indexes.get(_message_key(sender, s.name, reply), {}).get(s.term)
         if index is None:
             return
         kind = "VoteReply" if reply["kind"] == "RequestVoteReply" else "AppendReply"
         s.count(Message(kind, sender, s.name, s.term, True, index))
-        if self._logs and s.led == s.term and index > n.allowed.last:
-            log = self._led[s.term]
+        if self._follows_logs and s.led == s.term and index > n.allowed.last:
+            log = self._leader_logs[s.term]
             copies = sorted(log.last if x == s.name else s.matched.get(x, 0) for x in self._servers)
             majority = copies[(len(copies) - 1) // 2]
             # An entry of an earlier term is safe once every node has it (section 5.4.2).
@@ -414,82 +420,84 @@ class Judge(Replay):
             if commit > n.allowed.last:
                 n.allowed = log.prefix(commit)
 
-    def _sent_all(self, n: _Node, sends: Sequence[_Body], answer: _Body) -> None:
+    def _judge_sends(self, n: _Node, sends: Sequence[_Body], answer: _Body) -> None:
         if len(sends) > 1:
             # One answer may hold messages of several terms.
-            sends = sorted(sends, key=lambda sent: _whole(sent["message"], "term") or 0)
+            sends = sorted(sends, key=lambda sent: _whole_number(sent["message"], "term") or 0)
         last = None
         for sent in sends:
             # A leader often sends the same to all, which needs to be judged only once.
             if (body := sent["message"]) != last:
-                self._sent(n, str(sent["to"]), body, answer)
+                self._judge_send(n, str(sent["to"]), body, answer)
             last = body if body["kind"] in _FROM_LEADER else None
 
-    def _sent(self, n: _Node, to: str, body: _Body, answer: _Body) -> None:
+    def _judge_send(self, n: _Node, to: str, body: _Body, answer: _Body) -> None:
         s, kind = n.server, body["kind"]
         if kind == "InstallSnapshot":
-            self._lose_logs("the program sends snapshots")
-            self._give_up(("applied_in_order",), "the program sends snapshots")
+            self._stop_following_logs("the program sends snapshots")
+            self._give_up_rules(("applied_in_order",), "the program sends snapshots")
         elif kind in ("RequestVoteReply", "AppendEntriesReply") and self._says_yes(body):
-            reason = f"{_a(kind)} is not sent in the answer to its request"
+            reason = f"{_with_article(kind)} is not sent in the answer to its request"
             if kind == "RequestVoteReply":
-                self._give_up(_VOTE_RULES, reason)
+                self._give_up_rules(_VOTE_RULES, reason)
             else:
-                self._lose_logs(reason)
+                self._stop_following_logs(reason)
         elif kind == "RequestVote" and body["term"] <= answer["term"]:
-            self._enter(n, body["term"])
-            self._asks(n, to, body)
+            self._enter_term(n, body["term"])
+            self._judge_vote_request(n, to, body)
         elif kind in _FROM_LEADER:
             term = body["term"]
             if term > s.term:
-                self._enter(n, min(term, answer["term"]))
+                self._enter_term(n, min(term, answer["term"]))
             if term == s.term and (answer["role"] == "leader" or term < answer["term"]):
-                self._lead(n)
+                self._become_leader(n)
             if self._leaders.get(term, (NOBODY,))[0] != s.name:
-                description = f"sends {_a(kind)} of term {term}, which it does not lead"
+                description = f"sends {_with_article(kind)} of term {term}, which it does not lead"
                 raise BrokenRuleError("message_matches_state", description)
-            if self._logs:
-                self._offers(n, body)
+            if self._follows_logs:
+                self._compare_with_leader_log(n, body)
         elif not kind.startswith(("RequestVote", "PreVote", *_FROM_LEADER)):
-            self._foreign = True
+            self._saw_unknown_kind = True
 
     # --- logs ---
 
-    def _offers(self, n: _Node, body: _Body) -> None:
+    def _compare_with_leader_log(self, n: _Node, body: _Body) -> None:
         """Compares a leader's message with the log that it had in the message's term."""
         term, entries = body["term"], body.get("entries") or ()
         previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
         if entries and previous is None:
-            self._lose_logs("AppendEntries lacks prev_log_index or prev_log_term")
+            self._stop_following_logs("AppendEntries lacks prev_log_index or prev_log_term")
             return
         if previous is not None:
             end = previous + len(entries)
-            log = self._reveal(n, term, end)
+            log = self._reveal_entries(n, term, end)
             if end > n.sure and (n.server.role, n.server.term) == ("leader", term):
                 n.sure, n.sure_line = end, self._line
-            self._has_term("an AppendEntries", log, previous, previous_term)
+            self._check_entry_term("an AppendEntries", log, previous, previous_term)
             for index, entry in enumerate(entries, previous + 1):
-                self._has_term("an AppendEntries", log, index, entry["term"])
+                self._check_entry_term("an AppendEntries", log, index, entry["term"])
                 value = entry.get("value")
-                first, line = self._values.setdefault((index, entry["term"]), (value, self._line))
-                if first != value and self._differ(first, value):
+                first, line = self._entry_values.setdefault(
+                    (index, entry["term"]), (value, self._line)
+                )
+                if first != value and self._values_differ(first, value):
                     description = (
-                        f"sends {_text(value)} as entry {index} of term {entry['term']}, but that "
-                        f"entry was {_text(first)} {self._at(line)}"
+                        f"sends {_value_text(value)} as entry {index} of term {entry['term']}, "
+                        f"but that entry was {_value_text(first)} {self._name_line(line)}"
                     )
                     raise BrokenRuleError("log_matching", description, line)
         if (commit := body.get("leader_commit", 0)) > n.server.commit:
-            self._claim(n, self._led[term], commit)
+            self._judge_commit(n, self._leader_logs[term], commit)
 
-    def _reveal(self, n: _Node, term: int, last: int) -> Log:
+    def _reveal_entries(self, n: _Node, term: int, last: int) -> Log:
         """Notes that the leader of a term had at least ``last`` entries, and returns its log."""
-        if last > self._led[term].last:
-            self._led[term] = self._led[term].extended(last, term)
+        if last > self._leader_logs[term].last:
+            self._leader_logs[term] = self._leader_logs[term].extended(last, term)
         if n.hidden == term:
-            n.server.log = self._led[term]
-        return self._led[term]
+            n.server.log = self._leader_logs[term]
+        return self._leader_logs[term]
 
-    def _has_term(self, message: str, log: Log, index: int, term: int | None) -> None:
+    def _check_entry_term(self, message: str, log: Log, index: int, term: int | None) -> None:
         if index and log.term_at(index) != term:
             description = (
                 f"says in {message} that its entry {index} is from term {term}, but it is from "
@@ -497,15 +505,15 @@ class Judge(Replay):
             )
             raise BrokenRuleError("message_matches_state", description)
 
-    def _ends_at(self, n: _Node, last: int, says: str) -> None:
+    def _check_log_end(self, n: _Node, last: int, says: str) -> None:
         s = n.server
         if last < n.sure:
             rule = "leader_append_only" if s.role == "leader" else "acknowledged_entries_kept"
             if s.role != "leader" and last < s.commit:
                 rule = "no_committed_entry_lost"
             description = (
-                f"{says} at index {last}, but it had entry {n.sure} {self._at(n.sure_line)}, and "
-                "no leader's entry has conflicted with it"
+                f"{says} at index {last}, but it had entry {n.sure} "
+                f"{self._name_line(n.sure_line)}, and no leader's entry has conflicted with it"
             )
             raise BrokenRuleError(rule, description, n.sure_line)
         if last > s.log.last:
@@ -515,13 +523,13 @@ class Judge(Replay):
                     f"{s.log.last}"
                 )
                 raise BrokenRuleError("log_matching", description)
-            self._reveal(n, n.hidden, last)
+            self._reveal_entries(n, n.hidden, last)
         if last > n.sure:
             n.sure, n.sure_line = last, self._line
 
-    def _appends(self, n: _Node, sender: str, body: _Body, match: int | None) -> int:
+    def _judge_append(self, n: _Node, sender: str, body: _Body, match: int | None) -> int:
         """Judges that a node accepts an AppendEntries. Returns the index that it acknowledges."""
-        s, leaders = n.server, self._led[body["term"]]
+        s, leaders = n.server, self._leader_logs[body["term"]]
         previous, previous_term = _position(body, "prev_log_index", "prev_log_term")
         if previous is None:
             return 0
@@ -548,16 +556,18 @@ class Judge(Replay):
 
     # --- commits and applied values ---
 
-    def _claim(self, n: _Node, log: Log, commit: int) -> None:
+    def _judge_commit(self, n: _Node, log: Log, commit: int) -> None:
         """Judges that a node takes the first ``commit`` entries of ``log`` to be committed."""
         s = n.server
-        if not self._logs or commit <= s.commit:
+        if not self._follows_logs or commit <= s.commit:
             return
-        if self._foreign and not self._values:
-            self._lose_logs("the program commits entries that no AppendEntries has carried")
+        if self._saw_unknown_kind and not self._entry_values:
+            self._stop_following_logs(
+                "the program commits entries that no AppendEntries has carried"
+            )
             return
         if s.role == "leader" and log is s.log:
-            log = self._reveal(n, s.term, commit)
+            log = self._reveal_entries(n, s.term, commit)
         rules.check_commit(commit, 0, log.last)
         e = self._event(n)
         known = self._commits and commit <= self._commits[-1][1].last
@@ -567,36 +577,38 @@ class Judge(Replay):
             else:
                 description = f"commits entry {commit}, which no leader has committed"
                 raise BrokenRuleError("commit_follows_leader", description)
-        self._committed(s, e, log, commit)
+        self._compare_with_commits(s, e, log, commit)
         s.commit = commit
         # A leader has counted its own copy.
         if s.led == s.term and n.stable < commit <= n.sure:
             n.stable = commit
 
-    def _differ(self, one: Any, other: Any) -> bool:
+    def _values_differ(self, one: Any, other: Any) -> bool:
         """Whether two values differ. Whatever was never proposed is a no-op."""
         return one != other and (self._is_proposed(one) or self._is_proposed(other))
 
     def _is_proposed(self, value: Any) -> bool:
-        return isinstance(value, (int, float)) and value in self._proposed
+        return isinstance(value, (int, float)) and value in self._proposed_values
 
     def _committed_value(self, index: int) -> Any:
         if self._commits and index <= (log := self._commits[-1][1]).last:
-            return self._values.get((index, log.term_at(index)), (None,))[0]
-        return self._applied.get(index, (None,))[0]
+            return self._entry_values.get((index, log.term_at(index)), (None,))[0]
+        return self._applied_values.get(index, (None,))[0]
 
-    def _apply(self, n: _Node, index: int, value: Any) -> None:
+    def _judge_apply(self, n: _Node, index: int, value: Any) -> None:
         s = n.server
-        first, name, line = self._applied.setdefault(index, (value, s.name, self._line))
-        if self._differ(first, value):
+        first, name, line = self._applied_values.setdefault(index, (value, s.name, self._line))
+        if self._values_differ(first, value):
             description = (
-                f"applies {_text(value)} at index {index}, but node {name} applied {_text(first)} "
-                f"there {self._at(line)}"
+                f"applies {_value_text(value)} at index {index}, but node {name} applied "
+                f"{_value_text(first)} there {self._name_line(line)}"
             )
             raise BrokenRuleError("state_machine_safety", description, line)
-        self._claim(n, s.log, index)
+        self._judge_commit(n, s.log, index)
         if self._is_proposed(entry := self._committed_value(index)) and entry != value:
-            description = f"applies {_text(value)} at index {index}, which holds {_text(entry)}"
+            description = (
+                f"applies {_value_text(value)} at index {index}, which holds {_value_text(entry)}"
+            )
             raise BrokenRuleError("state_machine_safety", description)
         if "applied_in_order" not in self.gaps:
             if 0 < index <= n.applied:
@@ -610,7 +622,7 @@ class Judge(Replay):
         n.applied, n.ever_applied = index, max(index, n.ever_applied)
 
 
-def _whole(fields: _Body, name: str) -> int | None:
+def _whole_number(fields: _Body, name: str) -> int | None:
     value = fields.get(name)
     return value if type(value) is int and value >= 0 else None
 
@@ -630,20 +642,20 @@ def _check_commit_index(step: Step) -> None:
     if commit is None or before is None or commit >= before:
         return
     # Taken literally, step 5 of AppendEntries in Figure 2 lowers it if the message ends early.
-    if (_whole(step.request.get("message", {}), "leader_commit") or 0) <= before:
+    if (_whole_number(step.request.get("message", {}), "leader_commit") or 0) <= before:
         rules.check_commit(commit, before, None)
 
 
-def _key(sender: str, receiver: str, body: _Body) -> Hashable:
+def _message_key(sender: str, receiver: str, body: _Body) -> Hashable:
     try:
         return sender, receiver, frozenset(body.items())
     except TypeError:  # a field is a list or an object
         return sender, receiver, str(sorted(body.items()))
 
 
-def _a(kind: str) -> str:
+def _with_article(kind: str) -> str:
     return f"an {kind}" if kind.startswith("A") else f"a {kind}"
 
 
-def _text(value: Any) -> str:
+def _value_text(value: Any) -> str:
     return "a no-op" if value is None else f"the value {value!r:.40}"

@@ -25,13 +25,13 @@ MAX_LINE = 8_000_000
 #: How many bytes a program may write to its standard error for one answer.
 MAX_STDERR = 32_000_000
 #: How often the memory is measured while an answer is overdue, in seconds.
-_CHECK_S = 0.1
+_OVERDUE_MEMORY_CHECK_S = 0.1
 #: How often it is measured otherwise. That takes a look at all processes of the machine.
-_ROUTINE_CHECK_S = 1.0
-_CHUNK = 65_536
+_ROUTINE_MEMORY_CHECK_S = 1.0
+_CHUNK_BYTES = 65_536
 _SHOWN_LINES = 25
 _ADVICE = "print debugging output to stderr, because stdout is only for the answers"
-_AS_SQUARE = bytes.maketrans(b"{}", b"[]")
+_BRACES_TO_BRACKETS = bytes.maketrans(b"{}", b"[]")
 _NOT_BRACKETS = bytes(set(range(256)) - set(b"[]{}"))
 
 #: How many bytes of a request have been sent, and the output since then.
@@ -89,7 +89,7 @@ class Process:
             raise ProgramError("start", f"cannot start {shown(command[0])}: {why}") from None
         self._timeout_s, self._memory_mb = timeout_s, memory_mb
         self._stdin, self._stdout, self._stderr = self.pipes = tuple(self._family.pipes)
-        self.check_at = time.monotonic() + _ROUTINE_CHECK_S
+        self.check_at = time.monotonic() + _ROUTINE_MEMORY_CHECK_S
         self.request = self._stderr_tail = b""
 
     def ask(self, line: bytes, begun: Begun | None = None) -> dict[str, Any]:
@@ -106,15 +106,17 @@ class Process:
             if self._family.is_closed:
                 raise ValueError("the process has been closed")
             sent, output = begun or _core.exchange_at_once(self._stdin, self._stdout, line)
-            if self.request and not sent and (late := _read(self._stdout)):
-                raise self._extra_output(late)
+            if self.request and not sent and (late := _read_pipe(self._stdout)):
+                raise self._extra_output_error(late)
             self.request = line
             if b"\n" not in output:
                 output = self._wait_for_line((line + b"\n")[sent:], output)
             first, _, extra = output.partition(b"\n")
-            answer = self._parsed(first)  # debugging output before the answer is the likelier fault
+            answer = self._parse_answer(
+                first
+            )  # debugging output before the answer is the likelier fault
             if extra:
-                raise self._extra_output(extra)
+                raise self._extra_output_error(extra)
             if time.monotonic() > self.check_at:
                 self._check_memory()
         except BaseException:
@@ -132,7 +134,7 @@ class Process:
         if not self._family.is_closed:
             self._read_stderr()
         self.close()
-        return ProgramError(kind, sentence + _excerpt(self._stderr_tail))
+        return ProgramError(kind, sentence + _stderr_excerpt(self._stderr_tail))
 
     def _write(self, data: bytes) -> bytes:
         """Writes as much as the pipe takes, and returns the rest."""
@@ -144,8 +146,8 @@ class Process:
             return b""  # the end of the output, or the time limit, tells what has happened
 
     def _read_stderr(self) -> int:
-        data = _read(self._stderr)
-        self._stderr_tail = (self._stderr_tail + data)[-_CHUNK:]
+        data = _read_pipe(self._stderr)
+        self._stderr_tail = (self._stderr_tail + data)[-_CHUNK_BYTES:]
         return len(data)
 
     def _wait_for_line(self, unsent: bytes, begun: bytes) -> bytes:
@@ -157,39 +159,43 @@ class Process:
         pipes.register(self._stderr, select.POLLIN)
         if unsent:
             pipes.register(self._stdin, select.POLLOUT)
-        new, code, check_at = begun, None, time.monotonic() + _CHECK_S
+        new, code, check_at = begun, None, time.monotonic() + _OVERDUE_MEMORY_CHECK_S
         while b"\n" not in new:
             if len(output) > MAX_LINE:
-                raise self._failed("flood", f"wrote a line of more than {MAX_LINE / 1e6:g} MB")
+                raise self._program_error(
+                    "flood", f"wrote a line of more than {MAX_LINE / 1e6:g} MB"
+                )
             if stderr_bytes > MAX_STDERR:
-                raise self._failed("flood", f"wrote more than {MAX_STDERR / 1e6:g} MB to stderr")
+                raise self._program_error(
+                    "flood", f"wrote more than {MAX_STDERR / 1e6:g} MB to stderr"
+                )
             # The clock is read first, so that a pause of the lab itself is not taken for a hang.
             now = time.monotonic()
             if now > check_at:
-                check_at = now + _CHECK_S
+                check_at = now + _OVERDUE_MEMORY_CHECK_S
                 self._check_memory()
                 code = self._family.first.poll()  # a child may keep the pipes open after a crash
-            ready = dict(pipes.poll(1000 * _CHECK_S))
+            ready = dict(pipes.poll(1000 * _OVERDUE_MEMORY_CHECK_S))
             if self._stdin in ready and not (unsent := self._write(unsent)):
                 pipes.unregister(self._stdin)
             if self._stderr in ready:
                 stderr_bytes += (count := self._read_stderr())
                 if not count:
                     pipes.unregister(self._stderr)
-            new = _read(self._stdout) if self._stdout in ready else b""
+            new = _read_pipe(self._stdout) if self._stdout in ready else b""
             output += new
             if not new and (self._stdout in ready or code is not None):
-                raise self._crashed()
+                raise self._crash_error()
             if now > deadline and b"\n" not in new:
-                raise self._hung(bytes(output))
+                raise self._hang_error(bytes(output))
         return bytes(output)
 
     def _check_memory(self) -> None:
-        self.check_at = time.monotonic() + _ROUTINE_CHECK_S
+        self.check_at = time.monotonic() + _ROUTINE_MEMORY_CHECK_S
         if self._family.used_memory() > self._memory_mb * 1_000_000:
-            raise self._failed("memory", f"used more than {self._memory_mb} MB of memory")
+            raise self._program_error("memory", f"used more than {self._memory_mb} MB of memory")
 
-    def _parsed(self, line: bytes) -> dict[str, Any]:
+    def _parse_answer(self, line: bytes) -> dict[str, Any]:
         """Returns the JSON object in the line of the last answer, or raises ProgramError."""
         try:
             _check_nesting(line)
@@ -202,35 +208,37 @@ class Process:
             why = _ADVICE
         raise self.error(
             "output",
-            f"the program answered {_quoted(self.request)} with a line that is not a JSON object, "
-            f"'{_quoted(line)}': {why}",
+            f"the program answered {_quote_line(self.request)} with a line that is not a JSON "
+            f"object, '{_quote_line(line)}': {why}",
         )
 
-    def _failed(self, kind: str, what: str, advice: str = "") -> ProgramError:
-        request = _quoted(self.request)
+    def _program_error(self, kind: str, what: str, advice: str = "") -> ProgramError:
+        request = _quote_line(self.request)
         return self.error(kind, f"the program {what} when it was asked {request}{advice}")
 
-    def _extra_output(self, extra: bytes) -> ProgramError:
-        text = _quoted(extra.partition(b"\n")[0])
-        return self._failed("output", f"wrote a second line, '{text}',", f": {_ADVICE}")
+    def _extra_output_error(self, extra: bytes) -> ProgramError:
+        text = _quote_line(extra.partition(b"\n")[0])
+        return self._program_error("output", f"wrote a second line, '{text}',", f": {_ADVICE}")
 
-    def _hung(self, output: bytes) -> ProgramError:
+    def _hang_error(self, output: bytes) -> ProgramError:
         advice = "it may be in a loop or a deadlock, or it does not flush stdout after each line"
         if output:
-            advice = f"it wrote '{_quoted(output)}', but no newline"
-        return self._failed("hang", f"gave no answer in {self._timeout_s:g} s", f": {advice}")
+            advice = f"it wrote '{_quote_line(output)}', but no newline"
+        return self._program_error(
+            "hang", f"gave no answer in {self._timeout_s:g} s", f": {advice}"
+        )
 
-    def _crashed(self) -> ProgramError:
+    def _crash_error(self) -> ProgramError:
         # The output can end before the process does, which may still be writing to stderr.
         for _ in range(20):
             with contextlib.suppress(subprocess.TimeoutExpired):
-                code = self._family.first.wait(_CHECK_S)
+                code = self._family.first.wait(_OVERDUE_MEMORY_CHECK_S)
                 if code >= 0:
-                    return self._failed("crash", f"exited with code {code}")
+                    return self._program_error("crash", f"exited with code {code}")
                 name = {s.value: s.name for s in signal.Signals}.get(-code, -code)
-                return self._failed("crash", f"was ended by the signal {name}")
+                return self._program_error("crash", f"was ended by the signal {name}")
             self._read_stderr()
-        return self._failed("crash", "closed its stdout")
+        return self._program_error("crash", "closed its stdout")
 
 
 def require_processes() -> None:
@@ -261,9 +269,9 @@ def _why_not_started(program: str, error: Exception) -> str:
     return why
 
 
-def _read(pipe: int) -> bytes:
+def _read_pipe(pipe: int) -> bytes:
     try:
-        return os.read(pipe, _CHUNK)
+        return os.read(pipe, _CHUNK_BYTES)
     except BlockingIOError:
         return b""
 
@@ -277,12 +285,12 @@ def _why_not_json(line: bytes, error: Exception) -> str:
     """Returns the decoder's message with the text at its position, which may be far in a line."""
     why = shown(error, 200)
     position = re.search(r"\(byte (\d+)\)", why)
-    return f"{why} at '{_quoted(line[int(position[1]) :][:30])}'" if position else why
+    return f"{why} at '{_quote_line(line[int(position[1]) :][:30])}'" if position else why
 
 
 def _check_nesting(line: bytes) -> None:
     """Limits the depth. The exact check is slow for a long log, so a rough one comes first."""
-    brackets = line.translate(_AS_SQUARE, _NOT_BRACKETS)
+    brackets = line.translate(_BRACES_TO_BRACKETS, _NOT_BRACKETS)
     for _ in range(MAX_DEPTH // 2):
         if len(brackets) <= MAX_DEPTH:
             return
@@ -290,11 +298,11 @@ def _check_nesting(line: bytes) -> None:
     check_nesting(line)
 
 
-def _quoted(line: bytes) -> str:
+def _quote_line(line: bytes) -> str:
     return shown(line.decode(errors="replace"), 200)
 
 
-def _excerpt(stderr: bytes) -> str:
+def _stderr_excerpt(stderr: bytes) -> str:
     """Returns the last lines of a program's standard error, to follow the sentence of an error."""
     lines = stderr.decode(errors="replace").rstrip().splitlines()
     if not lines:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 
-def _holds(rule: str, state: Any) -> bool:
+def _rule_holds(rule: str, state: Any) -> bool:
     broken = state.history and state.history.broken
     return not broken or broken.rule != rule
 
@@ -69,7 +69,7 @@ class Program(UserProtocol):
     epoch_word = "term"
     untolerated = ("lost disk",)
     agrees_within_ms = 10_000.0
-    invariants = {rule: functools.partial(_holds, rule) for rule in (*CHECKED, NO_CRASH)}  # noqa: RUF012
+    invariants = {rule: functools.partial(_rule_holds, rule) for rule in (*CHECKED, NO_CRASH)}  # noqa: RUF012
     message_labels = {  # noqa: RUF012
         "RequestVote": ("vote for me? T{term}", "ask"),
         "RequestVoteReply": "vote: {vote_granted}",

@@ -31,15 +31,15 @@ RULES = {
 
 #: How many election timeouts a check may take. Even if only one election in four succeeds, a
 #: correct program fails this many in a row in about one of 30 million checks.
-_PATIENCE = 60
+_PATIENCE_TIMEOUTS = 60
 #: The patience while shrinking. The result is then confirmed with the full patience.
-_SHORT_PATIENCE = 12
+_SHRINKING_PATIENCE_TIMEOUTS = 12
 #: What is added for calls that block when a message is lost, however short the timeouts are.
-_BLOCKED_MS = 10_000.0
+_BLOCKED_CALL_MS = 10_000.0
 #: For how many election timeouts a leader must keep its term to show that the cluster is calm.
-_CALM = 2.5
+_CALM_TIMEOUTS = 2.5
 #: Messages per follower and second. Even a leader that never pauses sends only a tenth as many.
-_STORM = 5000
+_STORM_MESSAGES_PER_S = 5000
 _MAX_EVENTS = 100_000
 _EVENTS_AT_ONCE = 1000
 
@@ -63,7 +63,7 @@ class _EndOfRunError(Exception):
         self.stall, self.missed = stall, missed
 
 
-def _faults(nodes: int, seed: int, may_restart: bool = True) -> list[_Fault]:
+def _draw_faults(nodes: int, seed: int, may_restart: bool = True) -> list[_Fault]:
     """Draws the faults of one run. Runs differ in the kinds, so that none hides another's harm."""
     draw = random.Random(f"faults {seed}")
     kinds = [("isolate", "isolate", "crash", "deafen", "heal"), ("isolate",), ("crash",)][seed % 3]
@@ -86,7 +86,7 @@ def _faults(nodes: int, seed: int, may_restart: bool = True) -> list[_Fault]:
     return faults
 
 
-def _names(nodes: Sequence[int]) -> str:
+def _node_names(nodes: Sequence[int]) -> str:
     *others, last = nodes
     return f"nodes {', '.join(map(str, others))} and {last}" if others else f"node {last}"
 
@@ -126,7 +126,8 @@ class _Run:
         views = []
         for node in nodes:
             role, _, term = self.cluster.view(node)
-            views.append(f"node {node} is {role}" + (f" in term {term}" * (role != "down")))
+            in_term = "" if role == "down" else f" in term {term}"
+            views.append(f"node {node} is {role}{in_term}")
         self.note(", ".join(views))
         return _EndOfRunError(Stall(rule, sentence, tuple(self.lines)))
 
@@ -160,7 +161,7 @@ class _Run:
                 if type(value := entry.get("value")) is int and value <= self.proposed:
                     self.highest_value[step.node] = max(self.highest_value[step.node], value)
         self.seen = last.length
-        if self.messages > (limit := _STORM * (len(self.nodes) - 1)):
+        if self.messages > (limit := _STORM_MESSAGES_PER_S * (len(self.nodes) - 1)):
             sentence = f"the nodes send more than {limit:,} messages in one second"
             raise self.fail("no_message_storm", sentence, self.nodes)
 
@@ -212,7 +213,8 @@ class _Run:
         if fault.kind == "propose" and self.has_log:
             for _ in range(int(fault.size)):
                 self.propose(node)
-            self.note(f"{name} gets {fault.size:g} proposal{'s' * (fault.size > 1)}")
+            noun = "proposals" if fault.size > 1 else "proposal"
+            self.note(f"{name} gets {fault.size:g} {noun}")
         elif fault.kind == "delay":
             late = Link(loss_probability=0.1, reorder_probability=0.25, reorder_delay_ms=(0, ms))
             cluster.set_link(late)
@@ -223,9 +225,10 @@ class _Run:
         elif fault.kind == "isolate":
             cluster.heal()
             # With five nodes, a leader can take a follower with it into the minority.
-            group = [node, *others[: (len(others) // 2 - 1) * (fault.size > 0.1)]]
+            companions = len(others) // 2 - 1 if fault.size > 0.1 else 0
+            group = [node, *others[:companions]]
             cluster.isolate(group)
-            along = f" together with {_names(group[1:])}" if group[1:] else ""
+            along = f" together with {_node_names(group[1:])}" if group[1:] else ""
             self.note(f"{name} is cut off{along}, and all other links work")
         elif fault.kind == "deafen":
             cluster.heal()
@@ -242,7 +245,7 @@ class _Run:
         cluster, began_ms = self.cluster, self.cluster.now
         # A leader may go back through a follower's log by only one entry per heartbeat.
         end_ms = began_ms + (self.patience + self.proposed) * self.timeout_ms
-        end_ms += _BLOCKED_MS * self.patience / _PATIENCE
+        end_ms += _BLOCKED_CALL_MS * self.patience / _PATIENCE_TIMEOUTS
         slices = 0
         while not is_done():
             if cluster.now > end_ms:
@@ -279,11 +282,11 @@ class _Run:
         if (seconds := self.wait(is_done)) is None:
             return
         if not terms:
-            sentence = f"{_names(nodes)} agree on no leader in {seconds:.0f} s without a fault"
+            sentence = f"{_node_names(nodes)} agree on no leader in {seconds:.0f} s without a fault"
             raise self.fail(electing, sentence, nodes)
         behind = [node for node in nodes if not has_applied(node)]
         sentence = (
-            f"{_names(behind)} {'apply' if behind[1:] else 'applies'} none of "
+            f"{_node_names(behind)} {'apply' if behind[1:] else 'applies'} none of "
             f"{self.proposed - first + 1} proposals in {seconds:.0f} s without a fault"
         )
         if len(terms) > 5:
@@ -301,7 +304,7 @@ class _Run:
             nonlocal term, since_ms, changes
             if (latest := max(map(self.term, self.nodes))) > term:
                 term, since_ms, changes = latest, self.cluster.now, changes + 1
-            return bool(self.cluster.now - since_ms >= _CALM * self.timeout_ms)
+            return bool(self.cluster.now - since_ms >= _CALM_TIMEOUTS * self.timeout_ms)
 
         self.note(f"all nodes follow the leader of term {first}")
         if (seconds := self.wait(is_done)) is not None:
@@ -335,7 +338,7 @@ class _Run:
         majority = self.majority()
         cluster.isolate(majority)
         self.note(
-            f"{_names(majority)} can reach each other reliably, and are cut off from the rest"
+            f"{_node_names(majority)} can reach each other reliably, and are cut off from the rest"
         )
         self.check_progress(majority, "majority_elects", "majority_commits")
         cluster.heal()
@@ -360,7 +363,7 @@ def _outcome(
 
 
 def _play(program: Program, seed: int, record: bool, faults: Sequence[_Fault]) -> Outcome:
-    outcome = _outcome(program, seed, record, faults, _PATIENCE)
+    outcome = _outcome(program, seed, record, faults, _PATIENCE_TIMEOUTS)
     if (stall := outcome.stall) is None:
         return outcome
 
@@ -371,29 +374,35 @@ def _play(program: Program, seed: int, record: bool, faults: Sequence[_Fault]) -
         def fails(some: Sequence[_Fault]) -> bool:
             with contextlib.suppress(NotRepeatableError):
                 return may_go_on() and is_same(
-                    _outcome(program, seed, False, some, _SHORT_PATIENCE)
+                    _outcome(program, seed, False, some, _SHRINKING_PATIENCE_TIMEOUTS)
                 )
             return False
 
         fewest = [] if fails([]) else smallest(faults, fails)
-        shorter = _outcome(program, seed, True, fewest, _PATIENCE)
-        return shorter if is_same(shorter) else _outcome(program, seed, True, faults, _PATIENCE)
+        shorter = _outcome(program, seed, True, fewest, _PATIENCE_TIMEOUTS)
+        return (
+            shorter
+            if is_same(shorter)
+            else _outcome(program, seed, True, faults, _PATIENCE_TIMEOUTS)
+        )
 
     return outcome._replace(shrink=shrink)
 
 
-def _without_faults(program: Program, seed: int, record: bool) -> Outcome:
+def _play_without_faults(program: Program, seed: int, record: bool) -> Outcome:
     return _play(program, seed, record, [])
 
 
-def _with_faults(program: Program, seed: int, record: bool) -> Outcome:
-    return _play(program, seed, record, _faults(program.nodes, seed, program.may_restart))
+def _play_with_faults(program: Program, seed: int, record: bool) -> Outcome:
+    return _play(program, seed, record, _draw_faults(program.nodes, seed, program.may_restart))
 
 
-_FAULTS = "random faults aimed at the leader, and then the checks of progress"
+_FAULTS_DESCRIPTION = "random faults aimed at the leader, and then the checks of progress"
 SCHEDULES = {
-    "bare-majority": Schedule("a node that joins late, and no other fault", 3, 1, _without_faults),
+    "bare-majority": Schedule(
+        "a node that joins late, and no other fault", 3, 1, _play_without_faults
+    ),
     **timer_rules.SCHEDULES,
-    "random-faults": Schedule(_FAULTS, 3, 6, _with_faults),
-    "random-faults-5": Schedule(f"{_FAULTS}, with five nodes", 5, 2, _with_faults),
+    "random-faults": Schedule(_FAULTS_DESCRIPTION, 3, 6, _play_with_faults),
+    "random-faults-5": Schedule(f"{_FAULTS_DESCRIPTION}, with five nodes", 5, 2, _play_with_faults),
 }

@@ -13,9 +13,9 @@ from electionlab.tools.test_raft.process import Begun, Process, ProgramError, li
 from electionlab.tools.test_raft.steps import Step
 
 #: How many recent steps are kept although no cluster needs them. Shrinking reuses their answers.
-_RECENT = 20_000
+_RECENT_STEPS_KEPT = 20_000
 #: How often a program is given to reach an earlier state again.
-_ATTEMPTS = 3
+_REPLAY_ATTEMPTS = 3
 
 
 class NotRepeatableError(ValueError):
@@ -41,7 +41,7 @@ class Replicas(_core.StepRecord):
     """
 
     def __init__(self, launch: Callable[[], Process], nodes: int, kinds: tuple[str, ...]) -> None:
-        super().__init__(nodes, _RECENT, JUDGED_FIELDS, kinds)
+        super().__init__(nodes, _RECENT_STEPS_KEPT, JUDGED_FIELDS, kinds)
         self._launch, self._nodes = launch, nodes
         self.launched = 0
         self.election_only = False
@@ -100,7 +100,7 @@ class Replicas(_core.StepRecord):
                 return
             # Forks that take turns come back to the state that is now left.
             self._save(node)
-            if any(self._replay(node, target) for _ in range(_ATTEMPTS)):
+            if any(self._replay(node, target) for _ in range(_REPLAY_ATTEMPTS)):
                 self._save(node)
                 return
         except BaseException:

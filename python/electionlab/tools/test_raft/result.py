@@ -18,7 +18,9 @@ from electionlab.tools.test_raft.story import Story
 PAGE_TITLE = "test-raft: "
 #: How many steps are printed, and get a bookmark in the page.
 _SHOWN_STEPS = 60
-_OWN_CLOCKS = " Each Wait moves one node's own clock, so the time axis only orders the events."
+_OWN_CLOCKS_CAPTION = (
+    " Each Wait moves one node's own clock, so the time axis only orders the events."
+)
 
 
 @explained
@@ -87,20 +89,22 @@ class RaftTest:
         if self.statement:
             place = f"section {self.paper}" if self.paper[:1].isdigit() else self.paper
             source = f" (Raft paper, {place})" if place else ""
-            lines += _wrapped(f"The rule: {self.statement[:-1]}{source}.")
-        lines += _wrapped(_headline(self.sentence))
-        lines += self._run()
+            lines += _wrap_lines(f"The rule: {self.statement[:-1]}{source}.")
+        lines += _wrap_lines(_headline(self.sentence))
+        lines += self._run_lines()
         if self.output:
             lines += ["", *(f"  | {line}" for line in self.output.splitlines()), ""]
         if self.verdict != "failed":
-            lines += self._coverage()
+            lines += self._coverage_lines()
         for kind, texts in (("Note", self.notes), ("Warning", self.warnings)):
-            lines += [line for text in texts for line in _wrapped(f"{kind}: {text.rstrip('.')}.")]
+            lines += [
+                line for text in texts for line in _wrap_lines(f"{kind}: {text.rstrip('.')}.")
+            ]
         if self.verdict == "failed" and self.schedule:
             lines.append(f"Repeat it: {self.repeat}")
         return "\n".join(shown(line.expandtabs(4), 1000) for line in lines).rstrip()
 
-    def _run(self) -> list[str]:
+    def _run_lines(self) -> list[str]:
         if not self.steps:
             return []
         shrunk = f", shrunk from {self.steps_before:,} steps" if self.steps_before else ""
@@ -109,28 +113,30 @@ class RaftTest:
         if skipped:
             lines.append(f"      ({_count(skipped, 'earlier step')})")
         for number, step in enumerate(self.steps[skipped:], skipped + 1):
-            lines += _wrapped(f"{number:>4}  {step}", indent=10)
+            lines += _wrap_lines(f"{number:>4}  {step}", indent=10)
         return lines if self.output else [*lines, ""]
 
-    def _coverage(self) -> list[str]:
+    def _coverage_lines(self) -> list[str]:
         lines = []
         if any(self.runs.values()):
             names: dict[int, list[str]] = {}
             for name, count in self.runs.items():
                 names.setdefault(count, []).append(name)
             runs = "; ".join(
-                f"{count} {'each ' * (len(some) > 1)}of {', '.join(some)}"
+                f"{count} {'each of' if len(some) > 1 else 'of'} {', '.join(some)}"
                 for count, some in names.items()
             )
             totals = ", ".join(f"{count:,} {name}" for name, count in self.totals.items())
-            lines += _wrapped(f"Runs: {runs}.") + _wrapped(f"In all: {totals.replace('_', ' ')}.")
+            lines += _wrap_lines(f"Runs: {runs}.") + _wrap_lines(
+                f"In all: {totals.replace('_', ' ')}."
+            )
         for name, reasons in self.missed.items():
             for reason, count in reasons.items():
                 runs = _count(self.runs[name], "run")
-                lines += _wrapped(f"Missed in {count} of {runs} of {name}: {reason}.")
+                lines += _wrap_lines(f"Missed in {count} of {runs} of {name}: {reason}.")
         for reason in dict.fromkeys(self.unchecked.values()):
             rules = ", ".join(rule for rule, why in self.unchecked.items() if why == reason)
-            lines += _wrapped(f"Not checked: {rules} ({reason}).")
+            lines += _wrap_lines(f"Not checked: {rules} ({reason}).")
         return lines
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -158,7 +164,7 @@ class RaftTest:
                 event = bisect.bisect_left(range(self.cluster.event_count), line, key=length_at)
                 bookmarks[f"Step {number}: {sentence}."] = event
         caption = shown(_headline(self.sentence), 190)
-        caption += _OWN_CLOCKS if self.rule in timer_rules.RULES else ""
+        caption += _OWN_CLOCKS_CAPTION if self.rule in timer_rules.RULES else ""
         bookmarks[caption] = self.cluster.event_count
         title = f"{PAGE_TITLE}{self.rule}"
         self.cluster.trace.to_html(
@@ -170,7 +176,7 @@ def _headline(sentence: str) -> str:
     return sentence[:1].upper() + sentence[1:].removesuffix(".") + "."
 
 
-def _wrapped(text: str, indent: int = 4) -> list[str]:
+def _wrap_lines(text: str, indent: int = 4) -> list[str]:
     return textwrap.wrap(
         text, 96, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
     )

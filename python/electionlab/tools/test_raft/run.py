@@ -33,14 +33,16 @@ from electionlab.tools.test_raft.statements import STATEMENTS
 from electionlab.tools.test_raft.steps import History, Step
 from electionlab.tools.test_raft.story import Story
 
-_ALL = (
+_ALL_SCHEDULES = (
     {"bare-majority": liveness.SCHEDULES["bare-majority"]} | safety.SCHEDULES | liveness.SCHEDULES
 )
 #: The schedules in the order of a round. Everything needs a leader, and safety matters more than
 #: progress. The random schedules have many runs, and come last because their failures are longer.
-SCHEDULES: dict[str, Schedule] = dict(sorted(_ALL.items(), key=lambda item: item[1].runs > 2))
+SCHEDULES: dict[str, Schedule] = dict(
+    sorted(_ALL_SCHEDULES.items(), key=lambda item: item[1].runs > 2)
+)
 #: The rule that each kind of `ProgramError` breaks. The other kinds leave no verdict.
-_MISBEHAVIOUR = {
+_RULE_BY_ERROR_KIND = {
     "crash": "no_crash", "hang": "no_hang", "flood": "no_flood", "memory": "memory_limit",
     "output": "line_protocol",
 }  # fmt: skip
@@ -98,7 +100,7 @@ def test_raft(
     above_zero("time_limit_s", time_limit_s)
     timeout_s = above_zero("timeout_s", timeout_s)
     memory_mb = whole_number("memory_mb", memory_mb, 1)
-    given = _words(program)
+    given = _command_words(program)
     options = ["--election-only"] if election_only else []
     options += [] if restarts else ["--no-restarts"]
     options += [] if timeout_s == 10 else ["--timeout", f"{timeout_s:g}s"]
@@ -112,7 +114,7 @@ def test_raft(
         return " ".join(["electionlab test-raft", *map(system.shell_word, words)])
 
     test = _Test(election_only, restarts)
-    with counted(progress, "run") as report, _rare_collections():
+    with counted(progress, "run") as report, _collect_garbage_rarely():
         try:
             command, env = test.prepare(given)
             deadline = time.monotonic() + time_limit_s
@@ -127,9 +129,9 @@ def test_raft(
         except ProgramError as error:
             found = test.misbehaviour(error)
         except NotInstalledError as error:
-            found = _unknown(str(error))
+            found = _unknown_verdict(str(error))
         except OutOfTimeError:
-            found = _unknown(f"the time limit of {time_limit_s:g} s ended the test early")
+            found = _unknown_verdict(f"the time limit of {time_limit_s:g} s ended the test early")
         finally:
             test.close()
     if "rule" in found:
@@ -146,7 +148,7 @@ test_raft.__test__ = False  # type: ignore[attr-defined]
 
 
 @contextlib.contextmanager
-def _rare_collections() -> Iterator[None]:
+def _collect_garbage_rarely() -> Iterator[None]:
     """Keeps the garbage collector from going through the steps, which have no cycles, so often."""
     usual = gc.get_threshold()
     gc.set_threshold(usual[0] and max(usual[0], 100_000), *usual[1:])
@@ -156,7 +158,7 @@ def _rare_collections() -> Iterator[None]:
         gc.set_threshold(*usual)
 
 
-def _words(program: Any) -> list[str]:
+def _command_words(program: Any) -> list[str]:
     """Validates a folder, a file or a command, and returns it as the words of a command line."""
     words = list(program) if isinstance(program, (list, tuple)) else [program]
     if words and all(isinstance(word, (str, os.PathLike)) for word in words):
@@ -168,17 +170,17 @@ def _words(program: Any) -> list[str]:
     )
 
 
-def _rule(outcome: Outcome) -> str | None:
+def _broken_rule(outcome: Outcome) -> str | None:
     broken = outcome.cluster.history.broken or outcome.stall
     return broken.rule if broken else None
 
 
-def _restarts(steps: list[Step]) -> int:
+def _count_restarts(steps: list[Step]) -> int:
     started = [step.node for step in steps if step.before is None]
     return len(started) - len(set(started))
 
 
-def _unknown(sentence: str) -> dict[str, Any]:
+def _unknown_verdict(sentence: str) -> dict[str, Any]:
     return {"verdict": "unknown", "sentence": sentence}
 
 
@@ -188,20 +190,20 @@ class _Test:
     def __init__(self, election_only: bool, restarts: bool) -> None:
         self.election_only, self.restarts = election_only, restarts
         #: The test that the user has asked for. The program may be fit only for a part of it.
-        self._asked = election_only, restarts
+        self._requested_test = election_only, restarts
         #: The schedule and the seed of the latest run.
         self.current: tuple[str, int] | None = None
         self._programs: dict[int, Program] = {}
         self._has_answered = False
         self._runs: dict[str, int] = {}
-        self._missed: dict[str, Counter[str]] = {}
+        self._missed_situations: dict[str, Counter[str]] = {}
         #: How many runs reached their situation and were checked for all rules.
-        self._conclusive = 0
+        self._conclusive_runs = 0
         self._totals: Counter[str] = Counter()
-        self._unchecked: dict[str, list[str]] = {}
+        self._unchecked_rules: dict[str, list[str]] = {}
         self._notes: list[str] = []
         self._warnings: dict[str, str] = {}
-        self._repeatable: bool | None = None
+        self._is_repeatable: bool | None = None
 
     def prepare(self, words: list[str]) -> tuple[Sequence[str], Any]:
         """Returns the command and the environment of a node, and builds a folder's program."""
@@ -239,12 +241,12 @@ class _Test:
             self._notes.append("only elections were tested, without a log")
             names = [name for name in names if not SCHEDULES[name].needs_log]
         if not names:
-            return _unknown("the schedule needs a log, but the program has none")
+            return _unknown_verdict("the schedule needs a log, but the program has none")
         if not self.restarts:
             self._notes.append("restarts were not tested, so neither was what a node stores")
             names = [name for name in names if not SCHEDULES[name].needs_restart]
         if not names:
-            return _unknown("the schedule needs a restart, but the program stores nothing")
+            return _unknown_verdict("the schedule needs a restart, but the program stores nothing")
         planned = {name: runs or SCHEDULES[name].runs for name in names}
         self._runs = dict.fromkeys(planned, 0)
         for number in range(max(planned.values())):
@@ -256,41 +258,44 @@ class _Test:
                 self.current = name, seed + number
                 self._programs[nodes]._replicas.forget()
                 outcome = SCHEDULES[name].play(self._programs[nodes], seed + number, False)
-                self._count(name, outcome)
-                if _rule(outcome):
-                    self._compare(launch(nodes), outcome)
-                    return self._failure(outcome)
-        self._compare(launch(nodes), outcome)
+                self._count_outcome(name, outcome)
+                if _broken_rule(outcome):
+                    self._check_repeatability(launch(nodes), outcome)
+                    return self._failure_verdict(outcome)
+        self._check_repeatability(launch(nodes), outcome)
         total = sum(self._runs.values())
         count = "1 run" if total == 1 else f"{total:,} runs"
-        sentence = f"no rule {'of elections ' * self.election_only}was broken in {count}"
+        subject = "no rule of elections" if self.election_only else "no rule"
+        sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"
-        if 2 * self._conclusive < total:
-            rest = "it" if total == 1 else f"{total - self._conclusive:,} of them"
-            return _unknown(f"{sentence}, but {rest} missed the situation or left rules unchecked")
+        if 2 * self._conclusive_runs < total:
+            rest = "it" if total == 1 else f"{total - self._conclusive_runs:,} of them"
+            return _unknown_verdict(
+                f"{sentence}, but {rest} missed the situation or left rules unchecked"
+            )
         lacks = {}
-        if self.election_only != self._asked[0]:
+        if self.election_only != self._requested_test[0]:
             lacks["has no log"] = "--election-only", "election_only=True"
-        if self.restarts != self._asked[1]:
+        if self.restarts != self._requested_test[1]:
             lacks["stores nothing"] = "--no-restarts", "restarts=False"
         if lacks:
             options, arguments = zip(*lacks.values(), strict=True)
-            return _unknown(
+            return _unknown_verdict(
                 f"{sentence}. The rest was not tested, because the program {' and '.join(lacks)}. "
                 f"To ask for just this part, add {' '.join(options)} ({', '.join(arguments)} in "
                 "Python)"
             )
         return {"verdict": "passed", "sentence": sentence}
 
-    def _again(self, program: Program, record: bool) -> Outcome:
+    def _play_again(self, program: Program, record: bool) -> Outcome:
         assert self.current is not None
         name, seed = self.current
         return SCHEDULES[name].play(program, seed, record)
 
-    def _count(self, name: str, outcome: Outcome) -> None:
+    def _count_outcome(self, name: str, outcome: Outcome) -> None:
         self._runs[name] += 1
         if outcome.missed:
-            self._missed.setdefault(name, Counter())[outcome.missed] += 1
+            self._missed_situations.setdefault(name, Counter())[outcome.missed] += 1
         if outcome.warning:
             self._warnings.setdefault(name, outcome.warning)
         history, faults = outcome.cluster.history, outcome.cluster.fault_report
@@ -299,17 +304,17 @@ class _Test:
             requests=history.length,
             elections=len({s.answer["term"] for s in steps if s.answer["role"] == "leader"}),
             commits=len({entry["index"] for s in steps for entry in s.answer.get("apply", ())}),
-            restarts=_restarts(steps),
+            restarts=_count_restarts(steps),
             lost_messages=faults["messages_lost"] + faults["messages_cut"],
             duplicated_messages=faults["messages_duplicated"],
         )
         gaps = self._programs[outcome.cluster.protocol.nodes]._judge(history).gaps
         self.election_only |= ONLY_ELECTS in gaps.values()  # any node may say so at any start
-        self._conclusive += not outcome.missed and set(gaps.values()) <= {ONLY_ELECTS}
+        self._conclusive_runs += not outcome.missed and set(gaps.values()) <= {ONLY_ELECTS}
         for rule, reason in gaps.items():
-            self._unchecked.setdefault(rule, []).append(reason)
+            self._unchecked_rules.setdefault(rule, []).append(reason)
 
-    def _compare(self, fresh: Program, outcome: Outcome) -> None:
+    def _check_repeatability(self, fresh: Program, outcome: Outcome) -> None:
         """Plays the latest run again in new processes, to see whether the answers are the same."""
 
         def answers(history: History) -> list[Any]:
@@ -317,12 +322,12 @@ class _Test:
 
         with fresh, contextlib.suppress(OutOfTimeError):
             try:
-                again = self._again(fresh, False).cluster.history
-                self._repeatable = answers(again) == answers(outcome.cluster.history)
+                again = self._play_again(fresh, False).cluster.history
+                self._is_repeatable = answers(again) == answers(outcome.cluster.history)
             except (ProgramError, NotRepeatableError):
-                self._repeatable = False
+                self._is_repeatable = False
 
-    def _failure(self, outcome: Outcome) -> dict[str, Any]:
+    def _failure_verdict(self, outcome: Outcome) -> dict[str, Any]:
         show_status("shrinking a failing run")
         program, stops = (
             self._programs[outcome.cluster.protocol.nodes],
@@ -331,12 +336,12 @@ class _Test:
         shortest, finished = outcome, True
         # `outcome` keeps its answers in the record, so the replay need not ask the program.
         with contextlib.suppress(*stops):
-            again = self._again(program, True)
-            shortest = again if _rule(again) == _rule(outcome) else outcome
+            again = self._play_again(program, True)
+            shortest = again if _broken_rule(again) == _broken_rule(outcome) else outcome
             if shortest.stall and shortest.shrink:
                 go_on, finished = work_limit(program._replicas), False
                 again = shortest.shrink(lambda: go_on(outcome.cluster.event_count))
-                if _rule(again) == _rule(outcome):
+                if _broken_rule(again) == _broken_rule(outcome):
                     shortest, finished = again, go_on(0)
         cluster = shortest.cluster
         if cluster.records and cluster.history.broken:
@@ -344,7 +349,7 @@ class _Test:
         if not finished:
             self._notes.append("shrinking stopped early, so some steps may be needless")
         stored = any("store" in step.answer for step in outcome.cluster.history.steps())
-        if _restarts(cluster.history.steps()) and not stored:
+        if _count_restarts(cluster.history.steps()) and not stored:
             self._notes.append(
                 "a node restarted, and the program stored nothing in this run. If you have not "
                 "written that part yet, test the rest with --no-restarts (restarts=False in Python)"
@@ -367,23 +372,27 @@ class _Test:
     def misbehaviour(self, error: ProgramError) -> dict[str, Any]:
         """Returns the verdict for a program that could not be built, or failed to answer."""
         sentence, _, output = str(error).partition("\n")
-        found = _unknown(sentence) | {"output": output}
+        found = _unknown_verdict(sentence) | {"output": output}
         # A program that ends before its first answer is like one that does not compile.
-        if error.kind not in _MISBEHAVIOUR or (error.kind == "crash" and not self._has_answered):
+        if error.kind not in _RULE_BY_ERROR_KIND or (
+            error.kind == "crash" and not self._has_answered
+        ):
             return found
         if self.current:
             program = self._programs[SCHEDULES[self.current[0]].nodes]
             # The error's traceback keeps the cluster alive.
             if cluster := program.playing():
                 found["steps"] = tuple(Story(cluster.history).sentences)
-                found["cluster"] = cluster if cluster.records else self._recorded(program, cluster)
-        return found | {"verdict": "failed", "rule": _MISBEHAVIOUR[error.kind]}
+                found["cluster"] = (
+                    cluster if cluster.records else self._replay_with_trace(program, cluster)
+                )
+        return found | {"verdict": "failed", "rule": _RULE_BY_ERROR_KIND[error.kind]}
 
-    def _recorded(self, program: Program, cluster: Cluster) -> Cluster | None:
+    def _replay_with_trace(self, program: Program, cluster: Cluster) -> Cluster | None:
         """Replays the latest run from the known answers, up to the request that has none."""
         program._replicas.deadline = -math.inf
         try:
-            self._again(program, True)
+            self._play_again(program, True)
         except OutOfTimeError:
             again: Cluster = program.playing()
             # The answers of a schedule's earlier trials may have been forgotten.
@@ -395,8 +404,8 @@ class _Test:
         """Returns the attributes of `RaftTest` that say what was tried."""
         warnings = list(dict.fromkeys(self._warnings.values()))
         if any(program._replicas.difference for program in self._programs.values()):
-            self._repeatable = False
-        if self._repeatable is False:
+            self._is_repeatable = False
+        if self._is_repeatable is False:
             warnings.append(
                 "the program does not always give the same answers to the same requests, so the "
                 "same command may give another run"
@@ -404,16 +413,16 @@ class _Test:
         total = sum(self._runs.values())
         gaps = {
             rule: why[0] if len(why) == total else f"in {len(why)} of {total} runs, {why[0]}"
-            for rule, why in self._unchecked.items()
+            for rule, why in self._unchecked_rules.items()
         }
         return {
             "runs": self._runs,
-            "missed": {name: dict(n) for name, n in self._missed.items()},
+            "missed": {name: dict(n) for name, n in self._missed_situations.items()},
             "totals": dict(self._totals),
             "unchecked": gaps,
             "notes": tuple(self._notes),
             "warnings": tuple(warnings),
-            "repeatable": self._repeatable,
+            "repeatable": self._is_repeatable,
             "election_only": self.election_only,
             "restarts": self.restarts,
         }

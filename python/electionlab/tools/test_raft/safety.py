@@ -25,15 +25,15 @@ _WALK_REQUESTS, _WALK_MOVES = 1500, 120
 #: A random walk loses the messages that exceed this number.
 _WALK_IN_FLIGHT = 40
 #: How often, and at which interval, a node with leader stickiness gets a vote request.
-_REPEATS, _REPEAT_MS = 30, 40.0
+_VOTE_REQUEST_REPEATS, _REPEAT_MS = 30, 40.0
 
 
-def _cast(script: Script) -> list[int]:
+def _shuffled_nodes(script: Script) -> list[int]:
     """Returns the nodes in a random order, because a bug may depend on a node's number."""
     return script.random.sample(script.nodes, len(script.nodes))
 
 
-def _lead(script: Script, leader: int, followers: Sequence[int]) -> None:
+def _elect_and_commit(script: Script, leader: int, followers: Sequence[int]) -> None:
     """Elects a leader, and lets it commit a value with these followers."""
     script.elect(leader, followers)
     script.commit(leader, followers)
@@ -42,7 +42,7 @@ def _lead(script: Script, leader: int, followers: Sequence[int]) -> None:
 def _try_to_lead(script: Script, node: int, voters: Sequence[int]) -> None:
     """Lets a node run for election, which shows the end of its log, and commit if it wins."""
     with contextlib.suppress(MissedError):
-        _lead(script, node, voters)
+        _elect_and_commit(script, node, voters)
 
 
 # --- elections ------------------------------------------------------------------------------------
@@ -50,7 +50,7 @@ def _try_to_lead(script: Script, node: int, voters: Sequence[int]) -> None:
 
 def _late_votes(script: Script) -> None:
     """The exhibits stale-grants-counted and answers-counted."""
-    a, b, c, d, e = _cast(script)
+    a, b, c, d, e = _shuffled_nodes(script)
     # One vote in time, and one in each later term. Only votes of different terms add up.
     first, late = script.canvass(a, [b, c])
     script.deliver(first, keep=True)
@@ -73,9 +73,9 @@ def _late_votes(script: Script) -> None:
     script.wait(a)
 
 
-def _insist(script: Script, request: Sent) -> None:
+def _insist_on_vote(script: Script, request: Sent) -> None:
     """Delivers a vote request. A node that may still trust a leader is asked until it times out."""
-    for _ in range(_REPEATS if script.sticky else 0):
+    for _ in range(_VOTE_REQUEST_REPEATS if script.sticky else 0):
         script.deliver(request, keep=True)
         if script.wait(request.receiver, _REPEAT_MS):
             break
@@ -111,20 +111,20 @@ def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], No
                 script.deliver(script.heartbeat(winner, node))
             else:
                 for request in requests[event][-1:]:
-                    _insist(script, request)
+                    _insist_on_vote(script, request)
         script.take()
 
     def schedule(script: Script) -> None:
-        node, winner, loser, *voters = _cast(script)
+        node, winner, loser, *voters = _shuffled_nodes(script)
         contest(script, node, winner, loser, voters)
         # Now the node has a log, and its last vote was for the loser.
-        _lead(script, winner, [*voters, loser, node])
-        _lead(script, loser, [node, *voters, winner])
+        _elect_and_commit(script, winner, [*voters, loser, node])
+        _elect_and_commit(script, loser, [node, *voters, winner])
         contest(script, node, winner, loser, voters)
         # With pre-votes, a node that lags behind cannot become a candidate.
         if "heartbeat" in events and script.has_log and not (runs_too and script.has_pre_votes):
             # A node that lags behind refuses the winner's no-op, so the loser's log is good enough.
-            _lead(script, winner, [*voters, loser])
+            _elect_and_commit(script, winner, [*voters, loser])
             contest(script, node, winner, loser, voters)
 
     return schedule
@@ -132,15 +132,15 @@ def _two_requests(*events: str, runs_too: bool = False) -> Callable[[Script], No
 
 def _outdated_candidates(script: Script) -> None:
     """The exhibits no-log-check and length-only-log-check."""
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     script.propose(a, 4)
     script.take()
-    _lead(script, b, [c])
+    _elect_and_commit(script, b, [c])
     script.take()
     _try_to_lead(script, a, [c])
     # Now a log that ends in the right term, but is too short.
-    _lead(script, b, [c, a])
+    _elect_and_commit(script, b, [c, a])
     script.commit(b, [c])
     script.take()
     _try_to_lead(script, a, [c])
@@ -155,8 +155,8 @@ def _figure_8(script: Script) -> None:
     If a leader appends a no-op and sends all entries in one message, it never finds an old entry
     on a majority without its own. Then a missing check of the term has no effect.
     """
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     # With many entries, a limit on a message's size separates the first one from a no-op.
     old = script.propose(a)
     script.propose(a, script.random.choice([0, 2, 20]))
@@ -176,7 +176,7 @@ def _figure_8(script: Script) -> None:
     script.take()
     _try_to_lead(script, c, [b])
     # Here a majority has the old entry already, and a mere heartbeat tells the new leader.
-    _lead(script, b, [c])
+    _elect_and_commit(script, b, [c])
     script.acknowledgment(b, c, script.propose(b))
     script.take()
     script.elect(c, [b])
@@ -188,9 +188,9 @@ def _figure_8(script: Script) -> None:
 
 def _late_append(script: Script) -> None:
     """The exhibit truncate-on-stale-append."""
-    a, b, c = _cast(script)
+    a, b, c = _shuffled_nodes(script)
     for what in ("entry", "heartbeat", "copy"):
-        _lead(script, a, [b, c])
+        _elect_and_commit(script, a, [b, c])
         if what == "heartbeat":
             late = script.heartbeat(a, b)
         else:
@@ -202,7 +202,7 @@ def _late_append(script: Script) -> None:
         script.replicate(a, [b], value)
         script.take()
         script.deliver(late)
-        _lead(script, b, [c])
+        _elect_and_commit(script, b, [c])
         a, b = b, a
     # This one comes when the follower knows of the commit, and must not take it back.
     script.commit(a, [b, c])
@@ -214,8 +214,8 @@ def _late_append(script: Script) -> None:
 
 def _late_reply(script: Script) -> None:
     """The exhibit match-from-log-length."""
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     for with_entry in (False, True):
         if with_entry:
             replies = [script.acknowledgment(a, b, script.propose(a))]
@@ -231,8 +231,8 @@ def _late_reply(script: Script) -> None:
 
 def _reply_of_an_old_term(script: Script) -> None:
     """A leader is elected again, and must forget which entries a follower had acknowledged."""
-    a, b, c, d, e = _cast(script)
-    _lead(script, a, [b, c, d, e])
+    a, b, c, d, e = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c, d, e])
     for is_late in script.random.sample([False, True], 2):
         reply = script.acknowledgment(a, b, script.propose(a, 4))
         if not is_late:
@@ -251,8 +251,8 @@ def _reply_of_an_old_term(script: Script) -> None:
 
 def _divergent_logs(script: Script) -> None:
     """The exhibit commit-beyond-new-entries, and a heartbeat that skips the check of the log."""
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     for new_leader in script.random.sample([False, True], 2):
         script.replicate(a, [b, c], script.propose(a))
         script.propose(a, script.random.choice([2, 5]))
@@ -273,7 +273,7 @@ def _divergent_logs(script: Script) -> None:
         # The repaired log must be on the disk.
         if script.may_restart:
             script.restart(a)
-        _lead(script, a, [b, c])
+        _elect_and_commit(script, a, [b, c])
 
 
 def _matching_prefix(script: Script) -> None:
@@ -282,8 +282,8 @@ def _matching_prefix(script: Script) -> None:
     A leader with good hints never goes back that far. But once it is elected again, it may take the
     reply to an AppendEntries of its earlier term for a hint.
     """
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     for commits_first in script.random.sample([False, True], 2):
         # The follower must not know that this entry is committed, or it may skip the message.
         old = script.exchange(a, b, functools.partial(script.covers, value=script.propose(a)))
@@ -308,8 +308,8 @@ def _matching_prefix(script: Script) -> None:
 
 def _restart_after_append(script: Script) -> None:
     """The exhibit entries-not-persisted, for a follower and for a leader."""
-    a, b, c = _cast(script)
-    _lead(script, a, [b, c])
+    a, b, c = _shuffled_nodes(script)
+    _elect_and_commit(script, a, [b, c])
     for restarts_leader in script.random.sample([False, True], 2):
         script.replicate(a, [b], script.propose(a))
         script.take()
@@ -352,7 +352,7 @@ def _walk(script: Script) -> None:
 def _some_election(script: Script) -> None:
     """Lets one or two nodes time out, and a bare majority talk about it, perhaps not to the end."""
     draw = script.random
-    node, *others = _cast(script)
+    node, *others = _shuffled_nodes(script)
     group = [node, *others[: len(others) // 2]]
     for _ in range(draw.choice([1, 1, 1, 2])):
         old = script.sent
@@ -392,49 +392,57 @@ def _is_after(number: int, message: Sent, without: Sequence[str] = ()) -> bool:
 # --- the table ------------------------------------------------------------------------------------
 
 
-def _directed(description: str, nodes: int, schedule: Callable[[Script], None]) -> Schedule:
+def _directed_schedule(
+    description: str, nodes: int, schedule: Callable[[Script], None]
+) -> Schedule:
     return Schedule(description, nodes, 2, scripted(schedule), needs_log=True)
 
 
-def _election(description: str, schedule: Callable[[Script], None]) -> Schedule:
+def _election_schedule(description: str, schedule: Callable[[Script], None]) -> Schedule:
     return Schedule(description, 5, 1, scripted(schedule))
 
 
 SCHEDULES: dict[str, Schedule] = {
-    "late-votes": _election("votes of an old term arrive late or twice", _late_votes),
-    "voter-restarts": _election(
+    "late-votes": _election_schedule("votes of an old term arrive late or twice", _late_votes),
+    "voter-restarts": _election_schedule(
         "a voter restarts between two vote requests", _two_requests("winner", "restart", "loser")
     )._replace(needs_restart=True),
-    "candidate-restarts": _election(
+    "candidate-restarts": _election_schedule(
         "a candidate restarts and is asked for its vote",
         _two_requests("restart", "loser", "winner", runs_too=True),
     )._replace(needs_restart=True),
-    "request-after-heartbeat": _election(
+    "request-after-heartbeat": _election_schedule(
         "a voter hears from the leader between two vote requests",
         _two_requests("winner", "heartbeat", "loser"),
     ),
-    "request-after-step-down": _election(
+    "request-after-step-down": _election_schedule(
         "a candidate steps down and is asked for its vote",
         _two_requests("heartbeat", "loser", "winner", runs_too=True),
     ),
-    "vote-in-known-term": _election(
+    "vote-in-known-term": _election_schedule(
         "a node votes in a term that it already knows, and restarts",
         _two_requests("heartbeat", "loser", "restart", "winner"),
     )._replace(needs_restart=True),
-    "outdated-candidates": _directed(
+    "outdated-candidates": _directed_schedule(
         "a longer but older log asks for votes, and then a shorter one", 3, _outdated_candidates
     ),
-    "figure-8": _directed("an entry of an old term reaches a majority", 3, _figure_8),
-    "late-append": _directed("an AppendEntries arrives after a newer one", 3, _late_append),
-    "late-reply": _directed("a reply arrives after the leader's log has grown", 3, _late_reply),
-    "old-reply": _directed(
+    "figure-8": _directed_schedule("an entry of an old term reaches a majority", 3, _figure_8),
+    "late-append": _directed_schedule(
+        "an AppendEntries arrives after a newer one", 3, _late_append
+    ),
+    "late-reply": _directed_schedule(
+        "a reply arrives after the leader's log has grown", 3, _late_reply
+    ),
+    "old-reply": _directed_schedule(
         "a leader is elected again after its entries were replaced", 5, _reply_of_an_old_term
     ),
-    "divergent-logs": _directed("a heartbeat reaches a log that differs", 3, _divergent_logs),
-    "matching-prefix": _directed(
+    "divergent-logs": _directed_schedule(
+        "a heartbeat reaches a log that differs", 3, _divergent_logs
+    ),
+    "matching-prefix": _directed_schedule(
         "a reply to an old term makes a leader back up too far", 3, _matching_prefix
     ),
-    "restart-after-append": _directed(
+    "restart-after-append": _directed_schedule(
         "a node restarts just after a commit", 3, _restart_after_append
     )._replace(needs_restart=True),
     "walk-3": Schedule("random timeouts, late messages and restarts", 3, 8, scripted(_walk)),

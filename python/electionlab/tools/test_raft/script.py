@@ -22,9 +22,9 @@ from electionlab.tools.test_raft.steps import History
 LONG_MS = 10_000.0
 VOTING = ("RequestVote", "RequestVoteReply")
 FROM_LEADER = ("AppendEntries", "Heartbeat")
-_NO_PRE_VOTE = (*VOTING, *FROM_LEADER, "AppendEntriesReply", "HeartbeatReply")
+_KINDS_WITHOUT_PRE_VOTE = (*VOTING, *FROM_LEADER, "AppendEntriesReply", "HeartbeatReply")
 #: A helper gives up after so many deliveries, heartbeats or timeouts.
-_DELIVERIES, _HEARTBEATS, _TIMEOUTS = 200, 50, 12
+_MAX_DELIVERIES, _MAX_HEARTBEATS, _MAX_TIMEOUTS = 200, 50, 12
 
 
 class ViolationError(Exception):
@@ -96,13 +96,13 @@ class Script:
         self.sticky = self.has_pre_votes = False
         self.sent = 0
         #: For each proposed value, how many messages were sent before it, and its index in the log.
-        self._proposed: dict[int, int] = {}
-        self._index: dict[int, int] = {}
+        self._sent_before_proposal: dict[int, int] = {}
+        self._proposal_indexes: dict[int, int] = {}
         for _ in self.nodes:
             self.cluster.step()
         self.history: History = self.cluster.history
         self._act_after = self.cluster._act_after
-        self._collect(None, None)
+        self._collect_messages(None, None)
 
     # --- what the nodes say ---
 
@@ -133,8 +133,11 @@ class Script:
             return False
         entries, before = message.fields.get("entries"), message.fields.get("prev_log_index")
         if entries is None or before is None or any("value" not in entry for entry in entries):
-            return message.number > self._proposed[value]
-        return value in self._index and before + len(entries) >= self._index[value]
+            return message.number > self._sent_before_proposal[value]
+        return (
+            value in self._proposal_indexes
+            and before + len(entries) >= self._proposal_indexes[value]
+        )
 
     # --- single steps; each returns the messages that it causes ---
 
@@ -153,10 +156,10 @@ class Script:
     def propose(self, node: int, count: int = 1) -> int:
         """Proposes new values, and returns the last one."""
         for _ in range(count):
-            value = len(self._proposed) + 1
-            self._proposed[value] = self.sent
+            value = len(self._sent_before_proposal) + 1
+            self._sent_before_proposal[value] = self.sent
             self._command(node, "Propose", value=value)
-        return len(self._proposed)
+        return len(self._sent_before_proposal)
 
     def restart(self, node: int) -> list[Sent]:
         """Crashes a node and starts it again with what it has stored."""
@@ -171,12 +174,12 @@ class Script:
     def _act(self, action: dict[str, Any], cause: Sent | None = None) -> list[Sent]:
         before = self.history
         self.history = self._act_after(self.step_ms, action)
-        sent = self._collect(before, cause)
+        sent = self._collect_messages(before, cause)
         if self.history.broken:
             raise ViolationError
         return sent
 
-    def _collect(self, known: History | None, cause: Sent | None) -> list[Sent]:
+    def _collect_messages(self, known: History | None, cause: Sent | None) -> list[Sent]:
         """Puts the messages of the new steps in flight. The engine numbers them in this order."""
         steps = []
         history: History | None = self.history
@@ -193,7 +196,7 @@ class Script:
                     entries = fields.get("entries") or ()
                     for index, entry in enumerate(entries, fields["prev_log_index"] + 1):
                         if isinstance(value := entry.get("value"), int):
-                            self._index[value] = index
+                            self._proposal_indexes[value] = index
         self.in_flight += new
         return new
 
@@ -227,7 +230,7 @@ class Script:
         self,
         group: Collection[int],
         only: Callable[[Sent], bool] = lambda _: True,
-        limit: int = _DELIVERIES,
+        limit: int = _MAX_DELIVERIES,
     ) -> None:
         """Delivers the messages within a group, the oldest first, until none or ``limit`` went."""
         # The loop also reaches the messages that its deliveries cause.
@@ -241,13 +244,13 @@ class Script:
     def time_out(self, node: int) -> list[Sent]:
         """Lets a node that does not lead run for election, and returns its (pre-)vote requests."""
         term = self.term(node)
-        for _ in range(_HEARTBEATS):
+        for _ in range(_MAX_HEARTBEATS):
             if not (sent := self.wait(node)):
                 break
             # A candidate may repeat the requests of its term before it gives up.
             if self.term(node) > term:
                 return sent
-            if any(message.kind not in _NO_PRE_VOTE for message in sent):
+            if any(message.kind not in _KINDS_WITHOUT_PRE_VOTE for message in sent):
                 self.has_pre_votes = True
                 return sent
         raise MissedError("a node did not start an election when it heard nothing")
@@ -278,10 +281,12 @@ class Script:
             self.depose(node, [other for other in self.nodes if other != node])
         for voter in voters if self.sticky else ():
             self.time_out(voter)
-        self.hold([m for m in self.in_flight if m.kind in VOTING or m.kind not in _NO_PRE_VOTE])
+        self.hold(
+            [m for m in self.in_flight if m.kind in VOTING or m.kind not in _KINDS_WITHOUT_PRE_VOTE]
+        )
         old = max(map(self.term, (*candidates, *voters)))
         refused = 0
-        for _ in range(_TIMEOUTS * len(candidates)):
+        for _ in range(_MAX_TIMEOUTS * len(candidates)):
             term = max(old + 1, *map(self.term, (*candidates, *voters)))
             asking = {
                 message.sender
@@ -294,7 +299,9 @@ class Script:
             self.take(node, kinds=VOTING)
             before = self.term(node)
             self.time_out(node)
-            self.settle([node, *voters], lambda message: message.kind not in _NO_PRE_VOTE)
+            self.settle(
+                [node, *voters], lambda message: message.kind not in _KINDS_WITHOUT_PRE_VOTE
+            )
             if (refused := refused + (self.term(node) == before)) > 1:
                 break
         raise MissedError("a node did not become a candidate of a new term")
@@ -353,7 +360,7 @@ class Script:
     def exchange(self, leader: int, follower: int, until: Callable[[Sent], bool]) -> Sent:
         """Lets a leader talk to one node until a message matches. Returns that message, taken."""
         pair, heartbeats = {leader, follower}, 0
-        for _ in range(_DELIVERIES):
+        for _ in range(_MAX_DELIVERIES):
             between = [m for m in self.in_flight if {m.sender, m.receiver} == pair]
             if found := next(filter(until, between), None):
                 return self.hold([found])[0]
@@ -361,7 +368,11 @@ class Script:
                 self.deliver(between[0])
                 continue
             heartbeats += 1
-            if self.role(leader) != "leader" or heartbeats > _HEARTBEATS or not self.wait(leader):
+            if (
+                self.role(leader) != "leader"
+                or heartbeats > _MAX_HEARTBEATS
+                or not self.wait(leader)
+            ):
                 break
         if self.role(leader) != "leader":
             raise MissedError("a leader stopped leading too early")

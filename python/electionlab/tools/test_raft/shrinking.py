@@ -18,7 +18,7 @@ from electionlab.tools.test_raft.story import changes, is_idle
 #: so that the result does not depend on the machine.
 WORK = 200_000
 #: What a request to the program and the start of a process count as.
-_REQUEST, _LAUNCH = 2, 300
+_REQUEST_COST, _LAUNCH_COST = 2, 300
 #: Longer than any election timeout.
 _WAIT_MS = 10_000
 _REPLY_FIELDS = ("kind", "term", "vote_granted", "success", "match_index")
@@ -30,7 +30,7 @@ def work_limit(replicas: Replicas) -> Callable[[int], bool]:
     """Returns a function that is told of replayed steps, and says whether more work is allowed."""
 
     def done() -> int:
-        return _REQUEST * replicas.asked + _LAUNCH * replicas.launched
+        return _REQUEST_COST * replicas.asked + _LAUNCH_COST * replicas.launched
 
     left = WORK + done()
 
@@ -104,7 +104,7 @@ def _moves(cluster: Cluster) -> list[tuple[Move, list[Step]]]:
     return found
 
 
-def _without_routine(moves: list[tuple[Move, list[Step]]]) -> list[tuple[Move, list[Step]]]:
+def _drop_routine_moves(moves: list[tuple[Move, list[Step]]]) -> list[tuple[Move, list[Step]]]:
     """Drops the heartbeats and repeated replies on which nothing seems to depend."""
     replies: dict[tuple[int, int], Any] = {}
     matters = []
@@ -140,10 +140,10 @@ def _with_waits(moves: list[tuple[Move, list[Step]]]) -> list[Move]:
         elif not all(map(is_idle, steps)):
             wait = {"step": "command", "node": move["node"], "command": "Wait"}
             found.append(wait | {"fields": {"ms": _WAIT_MS}})
-    return _evenly(found)
+    return _space_evenly(found)
 
 
-def _evenly(moves: list[Move]) -> list[Move]:
+def _space_evenly(moves: list[Move]) -> list[Move]:
     return [move | {"at_ms": STEP_MS * number} for number, move in enumerate(moves, 1)]
 
 
@@ -159,16 +159,18 @@ def _with_fewer_ticks(moves: list[tuple[Move, list[Step]]]) -> list[Move]:
     return kept[::-1]
 
 
-def _beginnings(cluster: Cluster) -> Iterator[list[Move]]:
+def _starting_versions(cluster: Cluster) -> Iterator[list[Move]]:
     """Yields versions of a run from which to shrink, from the simplest to the most faithful."""
     moves = _moves(cluster)
-    yield _with_waits(_without_routine(moves))
+    yield _with_waits(_drop_routine_moves(moves))
     yield _with_waits(moves)
     yield _with_fewer_ticks(moves)
     yield [move for move, _ in moves]
 
 
-def _swept(moves: list[Move], fails: Callable[[list[Move]], list[Move] | None]) -> list[Move]:
+def _remove_stretches(
+    moves: list[Move], fails: Callable[[list[Move]], list[Move] | None]
+) -> list[Move]:
     """Removes ever shorter stretches of moves, from the last to the first, until each is needed.
 
     A trial may have to start every process again. `shrinking.ddmin` needs several times as many,
@@ -193,27 +195,27 @@ def shrunk(cluster: Cluster, replicas: Replicas) -> tuple[Cluster, bool]:
     trials, finished = _Trials(cluster, replicas), False
     # A hang in a trial is another bug, and each further one would cost the whole timeout.
     with contextlib.suppress(_OutOfWorkError, OutOfTimeError, ProgramError):
-        if any(trials.violating(moves) is not None for moves in _beginnings(cluster)):
+        if any(trials.violating(moves) is not None for moves in _starting_versions(cluster)):
             with contextlib.suppress(_OutOfWorkError):
                 shrinking.ddmin(trials.best or [], trials.violating)
             # Without one proposal, all later appends change. The first pass then delivers the
             # oldest similar message, which suits a late one but is often one that was lost.
             trials.go_on, trials.newest = work_limit(replicas), True
-            trials.violating(_evenly(_swept(trials.best or [], trials.violating)))
+            trials.violating(_space_evenly(_remove_stretches(trials.best or [], trials.violating)))
             finished = True
     if trials.best is None:
         past = cluster.fork()
         past.seek(next(e for e, h in enumerate(histories(cluster)) if h and h.broken))
         return past, False
-    return _replayed(shrinking.by_hand(cluster, record=True), trials.best), finished
+    return _replay_moves(shrinking.by_hand(cluster, record=True), trials.best), finished
 
 
 def without_leftovers(cluster: Cluster) -> Cluster:
     """Returns the recorded run of a `Script` again, but drops the messages that never arrive."""
-    return _replayed(shrinking.by_hand(cluster, record=True), shrinking.steps_of(cluster))
+    return _replay_moves(shrinking.by_hand(cluster, record=True), shrinking.steps_of(cluster))
 
 
-def _replayed(start: Cluster, moves: list[Move]) -> Cluster:
+def _replay_moves(start: Cluster, moves: list[Move]) -> Cluster:
     """Replays the moves. It drops the messages that never arrive, which would fill the pictures."""
 
     def replay(keep: set[int] | None) -> Cluster:

@@ -25,8 +25,18 @@ class Step:
         is_idle: Whether this timer repeats the last answer, and sends and applies nothing.
     """
 
-    __slots__ = ("__weakref__", "answer", "before", "crash", "is_idle", "key", "node", "request",
-                 "saved", "start")  # fmt: skip
+    __slots__ = (
+        "__weakref__",
+        "answer",
+        "before",
+        "crash",
+        "is_idle",
+        "key",
+        "node",
+        "request",
+        "saved",
+        "start",
+    )
 
     def __init__(
         self,

@@ -12,8 +12,8 @@ from electionlab.tools.test_raft.judge import Judge
 from electionlab.tools.test_raft.steps import History, Step
 
 #: How many receivers, entries or values a sentence lists.
-_LISTED = 4
-_STATE = ("role", "term", "last_log_index", "commit_index")
+_MAX_LISTED_ITEMS = 4
+_STATE_FIELDS = ("role", "term", "last_log_index", "commit_index")
 
 
 class Story:
@@ -36,7 +36,7 @@ class Story:
                 causes = _causes(step) if step.node in started else ["starts"]
                 stores = ["writes to its disk"] if "store" in step.answer and step.before else []
                 parts = causes + (list(_effects(step)) or stores)
-                self.sentences.append(f"node {step.node} {_listed(parts)}")
+                self.sentences.append(f"node {step.node} {_join_with_and(parts)}")
                 self.lines.append(line)
             started.add(step.node)
 
@@ -62,23 +62,23 @@ def changes(step: Step) -> bool:
     if step.before is None or step.crash or step.answer.get("apply") or "store" in step.answer:
         return True
     old, new = step.before.answer, step.answer
-    return any(old.get(name) != new.get(name) for name in _STATE)
+    return any(old.get(name) != new.get(name) for name in _STATE_FIELDS)
 
 
-def _listed(parts: list[str]) -> str:
+def _join_with_and(parts: list[str]) -> str:
     return " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
 
 
-def _value(value: Any) -> str:
+def _value_text(value: Any) -> str:
     return "a no-op" if value is None else shown(json.dumps(value), 20)
 
 
-def _some(parts: list[str]) -> str:
-    more = len(parts) - _LISTED + 1
-    return _listed(parts if more < 2 else [*parts[: _LISTED - 1], f"{more} more"])
+def _list_first_items(parts: list[str]) -> str:
+    more = len(parts) - _MAX_LISTED_ITEMS + 1
+    return _join_with_and(parts if more < 2 else [*parts[: _MAX_LISTED_ITEMS - 1], f"{more} more"])
 
 
-def _message(message: dict[str, Any]) -> str:
+def _name_message(message: dict[str, Any]) -> str:
     """Names a message without its term, as the object of "sends" or "gets"."""
     kind = message["kind"]
     if kind == "RequestVote":
@@ -106,7 +106,7 @@ def _causes(step: Step) -> list[str]:
         leads = step.before is not None and step.before.answer["role"] == "leader"
         return ["wakes up" if leads or not step.answer.get("send") else "times out"]
     message = request["message"]
-    what = _message(message)
+    what = _name_message(message)
     term = f" of term {shown(message['term'], 20)}" if "term" in message else ""
     if what.startswith("entr"):
         return [f"gets node {request['from']}'s append{term} with {what}"]
@@ -123,7 +123,7 @@ def _effects(step: Step) -> Iterator[str]:
     old = step.before.answer if step.before else new
     sent: dict[str, list[str]] = {}
     for each in new.get("send", ()):
-        receivers = sent.setdefault(_message(each["message"]), [])
+        receivers = sent.setdefault(_name_message(each["message"]), [])
         receivers += [] if str(each["to"]) in receivers else [str(each["to"])]
     if sent.pop("vote request", None):
         yield f"asks for votes in term {new['term']}"
@@ -131,22 +131,22 @@ def _effects(step: Step) -> Iterator[str]:
         yield f"becomes {new['role']} in term {new['term']}"
     elif new["term"] != old["term"] and new["term"] != request.get("message", {}).get("term"):
         yield f"enters term {new['term']}"
-    applied = [f"{_value(e.get('value'))} at index {e['index']}" for e in new.get("apply", ())]
+    applied = [f"{_value_text(e.get('value'))} at index {e['index']}" for e in new.get("apply", ())]
     if applied:
-        yield f"applies {_some(applied)}"
+        yield f"applies {_list_first_items(applied)}"
     elif new.get("commit_index") != old.get("commit_index") and "commit_index" in new:
         yield f"sets its commit index to {new['commit_index']}"
     for what, receivers in sent.items():
-        is_reply = what in _REPLIES or what.endswith("Reply")
+        is_reply = what in _REPLY_PHRASES or what.endswith("Reply")
         if is_reply and receivers == [str(request.get("from"))]:
-            yield _REPLIES.get(what, "replies")
+            yield _REPLY_PHRASES.get(what, "replies")
         else:
             nodes = "nodes" if len(receivers) > 1 else "node"
             article = "" if what.startswith("entr") or what[:1].isupper() else "a "
-            yield f"sends {article}{what} to {nodes} {_some(receivers)}"
+            yield f"sends {article}{what} to {nodes} {_list_first_items(receivers)}"
 
 
-_REPLIES = {
+_REPLY_PHRASES = {
     "vote": "grants it", "refusal": "refuses", "acknowledgement": "accepts",
     "rejection": "rejects",
 }  # fmt: skip

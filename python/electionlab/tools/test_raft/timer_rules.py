@@ -62,12 +62,12 @@ class Timeouts(NamedTuple):
     longest_ms: float
 
 
-_measured: weakref.WeakKeyDictionary[Program, Timeouts] = weakref.WeakKeyDictionary()
+_measured_timeouts: weakref.WeakKeyDictionary[Program, Timeouts] = weakref.WeakKeyDictionary()
 
 
 def timeouts(program: Program) -> Timeouts:
     """Measures how long followers wait after a heartbeat, once for each program."""
-    if program not in _measured:
+    if program not in _measured_timeouts:
         samples: list[float] = []
         # The seeds are fixed, so that a run does not depend on which runs came before it.
         for seed in range(-(-6 // (program.nodes - 1))):
@@ -84,8 +84,8 @@ def timeouts(program: Program) -> Timeouts:
             if not samples:
                 break
         samples = [max(sample, 50.0) for sample in samples] or [1000.0]
-        _measured[program] = Timeouts(min(samples), max(samples))
-    return _measured[program]
+        _measured_timeouts[program] = Timeouts(min(samples), max(samples))
+    return _measured_timeouts[program]
 
 
 def _wait(script: Script, node: int, ms: float) -> list[Sent]:
@@ -108,11 +108,13 @@ def _silence_ms(script: Script, node: int, ms: float = 3 * LONG_MS) -> float | N
     return script.clock_ms(node) - began_ms if sent else None
 
 
-def _stall(script: Script, rule: str, sentence: str, *steps: str) -> Outcome:
+def _stall_outcome(script: Script, rule: str, sentence: str, *steps: str) -> Outcome:
     return Outcome(script.cluster, Stall(rule, sentence, steps))
 
 
-def _feed(script: Script, node: int, give: Callable[[], object], ms: float) -> tuple[int, bool]:
+def _feed_messages(
+    script: Script, node: int, give: Callable[[], object], ms: float
+) -> tuple[int, bool]:
     """Gives a node a message every `_gap_ms`. Returns how many, and whether it has timed out."""
     gap_ms = _gap_ms(script)
     for count in range(1, int(ms / gap_ms) + 2):
@@ -136,17 +138,17 @@ def _timeouts(script: Script) -> Timeouts:
     return timeouts(program)
 
 
-def _request(script: Script, candidate: int, voter: int) -> Sent:
+def _take_vote_request(script: Script, candidate: int, voter: int) -> Sent:
     """Returns a candidate's last vote request to a voter, taken."""
     if not (requests := script.take(candidate, voter, ["RequestVote"])):
         raise MissedError("a candidate did not ask all nodes for their votes at once")
     return requests[-1]
 
 
-def _ask(script: Script, candidate: int, voter: int) -> bool:
+def _ask_for_vote(script: Script, candidate: int, voter: int) -> bool:
     """Returns whether a voter grants a request of a term that is new to it. The reply is lost."""
     script.campaign([candidate], [voter])
-    if not script.deliver(_request(script, candidate, voter)):
+    if not script.deliver(_take_vote_request(script, candidate, voter)):
         script.wait(voter, 50)  # a handler may sleep before it replies
     return _is_granted(script.take(voter, kinds=VOTING))
 
@@ -162,11 +164,11 @@ def _must_wait(
     script: Script, rule: str, give: Callable[[], object], setting: str, what: str
 ) -> Outcome | None:
     """Checks that node 3 does not time out while it gets these messages."""
-    count, timed_out = _feed(script, 3, give, 2 * _timeouts(script).longest_ms)
+    count, timed_out = _feed_messages(script, 3, give, 2 * _timeouts(script).longest_ms)
     if not timed_out or not script.matching(3, kinds=["RequestVote", "PreVote"]):
         return None
     every = f"every {_gap_ms(script):.0f} ms"
-    return _stall(
+    return _stall_outcome(
         script,
         rule,
         f"node 3 starts an election although it {what} {every}",
@@ -208,7 +210,7 @@ def _mismatches(script: Script) -> Outcome | None:
 
 def _grants(script: Script) -> Outcome | None:
     def give() -> None:
-        if not _ask(script, 1, 3):
+        if not _ask_for_vote(script, 1, 3):
             raise MissedError("a node did not grant votes in quick succession")
 
     setting = "Node 1 runs for election in one term after another, and the replies are lost."
@@ -220,7 +222,7 @@ def _late_grant(script: Script) -> Outcome | None:
     (shortest_ms, pause_ms), seen_ms = _timeouts(script), 0.0
     for attempt in range(_ATTEMPTS):
         script.campaign([3], [2])
-        stale = _request(script, 3, 1)
+        stale = _take_vote_request(script, 3, 1)
         script.campaign([1], [2, 3])
         for reply in script.deliver(stale):
             script.deliver(reply)
@@ -235,10 +237,10 @@ def _late_grant(script: Script) -> Outcome | None:
         raise MissedError("a node kept timing out before it could be asked for its vote")
     term = script.term(3)
     setting = f"Node 3 is a candidate, and learns of the later term {term} from a reply."
-    if not (replies := script.deliver(_request(script, 1, 3))):
+    if not (replies := script.deliver(_take_vote_request(script, 1, 3))):
         raise MissedError("a node did not answer a vote request at once")
     if not _is_granted(replies):
-        return _stall(
+        return _stall_outcome(
             script,
             "vote_free_in_new_term",
             f"node 3 does not vote for node 1 in term {term}, although it has not voted in it",
@@ -249,7 +251,7 @@ def _late_grant(script: Script) -> Outcome | None:
     silence_ms = _silence_ms(script, 3, 0.6 * shortest_ms)
     if silence_ms is None or not script.matching(3, kinds=["RequestVote", "PreVote"]):
         return None
-    return _stall(
+    return _stall_outcome(
         script,
         "grant_resets_timer",
         f"node 3 starts an election only {silence_ms:.0f} ms after it has granted a vote",
@@ -274,15 +276,17 @@ def _must_time_out(
         script.take(sender=3)
 
     fed_ms = 6 * _timeouts(script).longest_ms
-    if _feed(script, 3, give, fed_ms)[1]:
+    if _feed_messages(script, 3, give, fed_ms)[1]:
         return None
     # The messages are to blame only if the node times out soon after they stop.
     if (silence_ms := _silence_ms(script, 3)) is None:
         sentence = f"node 3 starts no election in {3 * LONG_MS / 1000:.0f} s without any message"
-        return _stall(script, "follower_times_out", sentence, setting, "Then node 3 is cut off.")
+        return _stall_outcome(
+            script, "follower_times_out", sentence, setting, "Then node 3 is cut off."
+        )
     if silence_ms > fed_ms / 2:
         raise MissedError("a node's timeout after a vote is much longer than after a heartbeat")
-    return _stall(
+    return _stall_outcome(
         script,
         rule,
         f"node 3 never times out as long as it {what}",
@@ -296,7 +300,7 @@ def _must_time_out(
 def _refusals(script: Script) -> Outcome | None:
     # Both requests have one term, because many correct programs reset the timer at a new term.
     script.campaign([1, 2], [3])
-    first, second = (_request(script, node, 3) for node in (1, 2))
+    first, second = (_take_vote_request(script, node, 3) for node in (1, 2))
     if not _is_granted(script.deliver(first)):
         raise MissedError("a candidate did not get the votes that it deserved")
     setting = f"Nodes 1 and 2 are candidates in term {script.term(1)}. Node 3 votes for node 1."
@@ -307,7 +311,7 @@ def _refusals(script: Script) -> Outcome | None:
 def _stale_appends(script: Script) -> Outcome | None:
     script.elect(1, [2])
     stale, term = script.heartbeat(1, 3), script.term(1)
-    _ask(script, 2, 3)
+    _ask_for_vote(script, 2, 3)
     if script.term(3) <= term:
         raise MissedError("a node did not take the term of a vote request")
     setting = f"Node 1 leads term {term}. A vote request brings node 3 into term {script.term(3)}."
@@ -327,7 +331,7 @@ def _split_vote(script: Script) -> Outcome | None:
             break
         if script.term(1) > term or any(m.kind not in (*VOTING, *FROM_LEADER) for m in sent):
             return None
-    return _stall(
+    return _stall_outcome(
         script,
         "candidate_retries",
         f"node 1 starts no new election in {patience_ms / 1000:.0f} s after a split vote",
@@ -351,7 +355,7 @@ def _second_term(script: Script) -> Outcome | None:
     for _ in range(3):
         script.settle(script.nodes)
         if not script.wait(1, 3 * LONG_MS) and script.role(1) == "leader":
-            return _stall(
+            return _stall_outcome(
                 script,
                 "leader_sends_heartbeats",
                 f"node 1 leads term {script.term(1)}, but stops sending heartbeats",
@@ -389,11 +393,11 @@ def _must_grant(
     for _ in range(_ATTEMPTS):
         # A refused pre-vote ends the attempt, and does not count.
         with contextlib.suppress(MissedError):
-            if _ask(script, candidate, voter):
+            if _ask_for_vote(script, candidate, voter):
                 return None
             refusals += 1
         if refusals == _REFUSALS:
-            return _stall(
+            return _stall_outcome(
                 script,
                 rule,
                 f"node {voter} never votes for node {candidate}, although {why}",

@@ -109,7 +109,7 @@ def test_a_hang_ends_at_the_time_limit(script, size):
 
 
 def test_a_program_that_closes_its_output_and_lives_on_has_crashed(monkeypatch):
-    monkeypatch.setattr(module, "_CHECK_S", 0.002)
+    monkeypatch.setattr(module, "_OVERDUE_MEMORY_CHECK_S", 0.002)
     assert failure(shell("exec >&-; sleep 60")).kind == "crash"
 
 
@@ -131,7 +131,7 @@ def test_the_memory_of_a_child_counts():
 
 
 def test_the_memory_is_measured_although_every_answer_comes_at_once(monkeypatch):
-    monkeypatch.setattr(module, "_ROUTINE_CHECK_S", 0)
+    monkeypatch.setattr(module, "_ROUTINE_MEMORY_CHECK_S", 0)
     monkeypatch.setattr(system.ProcessFamily, "used_memory", lambda self: 2_000_000)
     assert failure(Process(["cat"], memory_mb=1)).kind == "memory"
 

@@ -239,7 +239,7 @@ def test_a_fork_repeats_the_requests_or_loads_a_state(counter, asked, offers, ex
 
 
 def test_a_run_goes_on_after_close_and_needs_no_cache(counter, monkeypatch):
-    monkeypatch.setattr(replicas, "_RECENT", 1)
+    monkeypatch.setattr(replicas, "_RECENT_STEPS_KEPT", 1)
     program = counter("if count == 1: answer['store'] = 'early'")
     cluster = el.Cluster(program, seed=1, record=False)
     cluster.run_for(55)

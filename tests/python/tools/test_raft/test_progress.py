@@ -41,7 +41,11 @@ def raft(name, nodes=3):
 @pytest.fixture
 def impatient(monkeypatch):
     """Gives up earlier, because a failing check costs time until its patience ends."""
-    for name, value in {"_PATIENCE": 12, "_BLOCKED_MS": 0, "_STORM": 500}.items():
+    for name, value in {
+        "_PATIENCE_TIMEOUTS": 12,
+        "_BLOCKED_CALL_MS": 0,
+        "_STORM_MESSAGES_PER_S": 500,
+    }.items():
         monkeypatch.setattr(progress, name, value)
 
 

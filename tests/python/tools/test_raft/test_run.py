@@ -133,8 +133,8 @@ def test_replies_of_an_unknown_kind_neither_fail_nor_pass() -> None:
 
 
 def test_a_commit_index_does_not_make_up_for_applying(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(progress, "_PATIENCE", 3)
-    monkeypatch.setattr(progress, "_BLOCKED_MS", 0)
+    monkeypatch.setattr(progress, "_PATIENCE_TIMEOUTS", 3)
+    monkeypatch.setattr(progress, "_BLOCKED_CALL_MS", 0)
     node = changed_raft(("self.apply(", "max("), ('- 1]["value"])', '- 1]["term"])'))
     assert el.test_raft(node, schedule="bare-majority").rule == "majority_commits"
 

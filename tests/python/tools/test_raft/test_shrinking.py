@@ -23,7 +23,7 @@ def test_a_sweep_keeps_only_the_needed_moves_in_far_fewer_trials_than_ddmin() ->
         trials[-1] += 1
         return some if needed <= set(some) else None
 
-    for shrink in (shrinking._swept, ddmin):
+    for shrink in (shrinking._remove_stretches, ddmin):
         trials.append(0)
         assert shrink(list(range(100)), fails) == sorted(needed), "seed 1"
     assert 2 * trials[0] < trials[1], "seed 1"

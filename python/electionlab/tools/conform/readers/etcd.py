@@ -26,15 +26,15 @@ _ROLES = {
     "StateFollower": "follower", "StatePreCandidate": "follower", "StateCandidate": "candidate",
     "StateLeader": "leader",
 }  # fmt: skip
-_KINDS = {
+_MESSAGE_KINDS = {
     "MsgVote": "VoteRequest", "MsgVoteResp": "VoteReply", "MsgApp": "AppendEntries",
     "MsgAppResp": "AppendReply", "MsgHeartbeat": "Heartbeat", "MsgHeartbeatResp": "HeartbeatReply",
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
-_EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
+_EVENT_KINDS = {"ChangeConf": "change", "BecomeLeader": "elected"}
 #: Only these etcd trace events may show that a server's Raft log has grown since its previous
 #: event. If any other event shows a longer log, trace lines are missing.
-_GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
+_EVENTS_THAT_GROW_LOG = ("SendAppendEntriesResponse", "ApplyConfChange")
 #: Each key is an etcd trace event that can happen only after a reply has arrived. Its value starts
 #: with the kind of reply. The remaining items are the events that may directly precede the key in a
 #: complete trace.
@@ -43,7 +43,7 @@ _CAUSES = {
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
 #: A single wrong trace line can make the reader report up to this many gaps. If the reader finds
-#: more gaps, it assumes that any event may be missing from the trace, even a restart.
+#: more gaps, it assumes that even a restart may be missing from the trace.
 _FEW_GAPS = 2
 #: A part of every trace line. The tag alone would not do, because a damaged line may have lost it.
 _TRACE_MARK = re.compile(rb'"trace"|"event": ?\{')
@@ -100,13 +100,13 @@ def read(lines: Iterable[bytes]) -> Record:
     record.may_lack_restart = len(reader.gaps) > _FEW_GAPS or reader.may_hide_restart
     record.cut_line = cut_line
     record.gap = min(reader.gaps, default=None)
-    if line := _second_cluster(reader.events):
+    if line := _second_cluster_line(reader.events):
         advice = "so give each cluster a file of its own"
         record.doubt = line, f"a second cluster seems to begin at line {line}, {advice}"
     return record
 
 
-def _second_cluster(events: list[RaftEvent]) -> int:
+def _second_cluster_line(events: list[RaftEvent]) -> int:
     """Returns the line number at which a second cluster's trace seems to begin, or 0.
 
     A second cluster is assumed if an entirely different set of voters appears, or if all servers
@@ -141,21 +141,21 @@ class _Reader:
         self.names = {"0": NOBODY}
         self.gaps: list[Gap] = []
         self.replayable, self.may_hide_restart = True, False
-        self._voters: dict[Any, Voters] = {}
-        self._starting: set[str] = set()
-        self._previous: dict[str, RaftEvent] = {}
+        self._known_configurations: dict[Any, Voters] = {}
+        self._starting_servers: set[str] = set()
+        self._previous_events: dict[str, RaftEvent] = {}
         # Maps each server to the request that it has received but not yet answered. A flag next to
         # the request says whether Raft requires an answer.
-        self._unanswered: dict[str, tuple[Message, bool]] = {}
+        self._unanswered_requests: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
-        self._sent: set[Message] = set()
-        self._requests: set[tuple[bool, str, str, int]] = set()
+        self._sent_messages: set[Message] = set()
+        self._sent_requests: set[tuple[bool, str, str, int]] = set()
         #: The granted votes and successful append replies that were sent but have not arrived. The
         #: key is (kind, receiver, term).
-        self._in_flight: dict[tuple[Any, ...], set[Message]] = collections.defaultdict(set)
-        self._last_name: dict[str, str] = {}
+        self._replies_in_flight: dict[tuple[Any, ...], set[Message]] = collections.defaultdict(set)
+        self._last_event_name: dict[str, str] = {}
 
-    def _name(self, value: Any) -> str:
+    def _server_name(self, value: Any) -> str:
         if value not in self.names:
             if not isinstance(value, str) or not value or shown(value, 40) != value:
                 raise ValueError(f'{value!r}: the id of a server must be short text, such as "1"')
@@ -167,12 +167,12 @@ class _Reader:
         name, state = fields["name"], fields.get("state") or {}
         e = RaftEvent(
             line,
-            self._name(fields["nid"]),
-            _EVENTS.get(name, "state"),
+            self._server_name(fields["nid"]),
+            _EVENT_KINDS.get(name, "state"),
             time if isinstance(time, (int, float)) else None,
             number(state, "term"),
             _ROLES.get(fields.get("role")),
-            self._name(state["vote"]) if "vote" in state else None,
+            self._server_name(state["vote"]) if "vote" in state else None,
             number(state, "commit"),
             number(fields, "log"),
         )
@@ -181,36 +181,39 @@ class _Reader:
         new, old = fields.get("conf") or ((), ())
         if new:
             key = tuple(new), tuple(old or ())
-            if key not in self._voters:
+            if key not in self._known_configurations:
                 if "0" in key[0] + key[1]:
                     raise ValueError("conf has the voter '0': must list the ids of servers")
-                self._voters[key] = tuple(map(self._name, new)), tuple(map(self._name, key[1]))
-            e.voters = self._voters[key]
+                self._known_configurations[key] = (
+                    tuple(map(self._server_name, new)),
+                    tuple(map(self._server_name, key[1])),
+                )
+            e.voters = self._known_configurations[key]
         if None in (e.term, e.role, e.vote, e.commit, e.last):
-            self._lacks_field(e)
+            self._note_missing_field(e)
         if name.startswith(("Send", "Receive")):
-            self._message(e, name.startswith("Send"), fields.get("msg") or {})
-        self._follow(e, name, fields.get("role"))
+            self._read_message(e, name.startswith("Send"), fields.get("msg") or {})
+        self._compare_with_previous(e, name, fields.get("role"))
         if name in _CAUSES:
             kind, *causes = _CAUSES[name]
             if (
-                self._last_name.get(e.server) not in causes
-                and self._in_flight[kind, e.server, e.term]
+                self._last_event_name.get(e.server) not in causes
+                and self._replies_in_flight[kind, e.server, e.term]
             ):
                 self.gaps.append(Gap(line, "reacts to an answer that no line receives"))
-        self._last_name[e.server] = name
+        self._last_event_name[e.server] = name
         self._highest_commit = max(self._highest_commit, e.commit or 0)
         self.events.append(e)
 
-    def _lacks_field(self, e: RaftEvent) -> None:
+    def _note_missing_field(self, e: RaftEvent) -> None:
         self.replayable = False
         self.gaps.append(Gap(e.line, "lacks a field"))
 
-    def _message(self, e: RaftEvent, sends: bool, msg: dict[str, Any]) -> None:
-        kind, term = _KINDS.get(msg.get("type", "")), number(msg, "term")
-        other = self._name(msg.get("to" if sends else "from", "0"))
+    def _read_message(self, e: RaftEvent, sends: bool, msg: dict[str, Any]) -> None:
+        kind, term = _MESSAGE_KINDS.get(msg.get("type", "")), number(msg, "term")
+        other = self._server_name(msg.get("to" if sends else "from", "0"))
         if kind is None or term is None or other == NOBODY:
-            return self._lacks_field(e)
+            return self._note_missing_field(e)
         head = (kind, e.server, other, term) if sends else (kind, other, e.server, term)
         index, log_term = number(msg, "index"), number(msg, "logTerm")
         entries, commit = number(msg, "entries"), number(msg, "commit")
@@ -245,34 +248,34 @@ class _Reader:
             e.role != "leader" or other == e.server
         )
         if None in needed:
-            self._lacks_field(e)
-        return self._pair(e, m)
+            self._note_missing_field(e)
+        return self._pair_message(e, m)
 
-    def _pair(self, e: RaftEvent, m: Message) -> None:
+    def _pair_message(self, e: RaftEvent, m: Message) -> None:
         """Matches a received message with its send event, and a reply with its request.
 
         A message without its counterpart is recorded as a sign that lines are missing.
         """
         if e.kind == "receive":
-            if m not in self._sent:
+            if m not in self._sent_messages:
                 self.gaps.append(Gap(e.line, "receives a message that no earlier line sends"))
-            if self._unanswered.pop(e.server, (m, False))[1]:
+            if self._unanswered_requests.pop(e.server, (m, False))[1]:
                 self.gaps.append(Gap(e.line, "follows a request that has no answer"))
             if not m.kind.endswith("Reply"):
                 is_current = m.term >= (e.term or 0) and e.role != "leader"
-                self._unanswered[e.server] = m, m.kind in FROM_LEADER and is_current
+                self._unanswered_requests[e.server] = m, m.kind in FROM_LEADER and is_current
         elif m.kind.endswith("Reply") and m.receiver != e.server:
-            request, _ = self._unanswered.pop(e.server, (None, False))
-            if request is None or not self._answers(m, request):
+            request, _ = self._unanswered_requests.pop(e.server, (None, False))
+            if request is None or not self._is_answer_to(m, request):
                 self.gaps.append(Gap(e.line, "answers a request that no line receives"))
         elif not m.kind.endswith("Reply"):
-            self._requests.add((m.kind == "VoteRequest", m.sender, m.receiver, m.term))
-        self._sent.add(m)
+            self._sent_requests.add((m.kind == "VoteRequest", m.sender, m.receiver, m.term))
+        self._sent_messages.add(m)
         if m.ok and m.sender != m.receiver:
-            replies = self._in_flight[m.kind, m.receiver, m.term]
+            replies = self._replies_in_flight[m.kind, m.receiver, m.term]
             (replies.add if e.kind == "send" else replies.discard)(m)
 
-    def _answers(self, reply: Message, request: Message) -> bool:
+    def _is_answer_to(self, reply: Message, request: Message) -> bool:
         """Whether ``reply`` can be the answer to ``request``, the last request received.
 
         If the result is False, the reply belongs to another request, and the trace lacks the line
@@ -283,21 +286,21 @@ class _Reader:
             return False
         if reply.term == request.term or (reply.kind == "AppendReply" and not reply.at):
             return True
-        return (votes, request.sender, request.receiver, reply.term) not in self._requests
+        return (votes, request.sender, request.receiver, reply.term) not in self._sent_requests
 
-    def _follow(self, e: RaftEvent, name: str, role: str | None) -> None:
+    def _compare_with_previous(self, e: RaftEvent, name: str, role: str | None) -> None:
         """Detects restarts and missing lines by comparing a server's consecutive events."""
-        before, starting = self._previous.get(e.server), e.server in self._starting
-        self._previous[e.server] = e
+        before, starting = self._previous_events.get(e.server), e.server in self._starting_servers
+        self._previous_events[e.server] = e
         loads = name == "ApplyConfChange" and e.term == 0 and (before is None or before.term != 0)
         if name == "InitState" or loads:
             # The server is starting and has not yet loaded its term and vote from disk, so ignore
             # the values in this line.
             e.kind, e.term, e.vote, e.commit = "restart", None, None, None
-            self._starting.add(e.server)
-            self._unanswered.pop(e.server, None)
+            self._starting_servers.add(e.server)
+            self._unanswered_requests.pop(e.server, None)
         elif starting:
-            self._starting.remove(e.server)
+            self._starting_servers.remove(e.server)
             if name == "BecomeFollower":
                 e.kind = "restart"
             else:
@@ -305,19 +308,24 @@ class _Reader:
         elif before is None:
             if e.role != "follower":
                 self.gaps.append(Gap(e.line, "begins in the middle of a run"))
-        elif change := self._unannounced(before, e, name, role):
+        elif change := self._unannounced_change(before, e, name, role):
             self.gaps.append(Gap(e.line, f"shows {change} that no event announced"))
             lost = e.role != before.role or e.voters != before.voters
             self.may_hide_restart |= lost and e.role == "follower"
 
-    def _unannounced(self, before: RaftEvent, e: RaftEvent, name: str, role: str | None) -> str:
-        if name not in _GROWS and (e.last or 0) > (before.last or 0):
+    def _unannounced_change(
+        self, before: RaftEvent, e: RaftEvent, name: str, role: str | None
+    ) -> str:
+        if name not in _EVENTS_THAT_GROW_LOG and (e.last or 0) > (before.last or 0):
             return "entries"
-        if e.voters != before.voters and "ApplyConfChange" not in (name, self._last_name[e.server]):
+        if e.voters != before.voters and "ApplyConfChange" not in (
+            name,
+            self._last_event_name[e.server],
+        ):
             return "voters"
         if not name.startswith("Become") and role != "StatePreCandidate":
             newer = (e.term or 0) > (before.term or 0) and e.role != "leader"
             if newer or e.role != before.role:
                 return "a new term or role"
         catches_up = (before.commit or 0) < (e.commit or 0) <= self._highest_commit
-        return "a commit" if catches_up and name not in (*_GROWS, "Commit") else ""
+        return "a commit" if catches_up and name not in (*_EVENTS_THAT_GROW_LOG, "Commit") else ""

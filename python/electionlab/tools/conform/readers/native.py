@@ -28,13 +28,13 @@ from electionlab.tools.conform.record import (
 from electionlab.tools.conform.rules import RULES
 from electionlab.traces.trace import VERSION
 
-_KINDS = {
+_MESSAGE_KINDS = {
     "VoteRequest": "VoteRequest", "TransferVoteRequest": "VoteRequest", "VoteReply": "VoteReply",
     "AppendEntries": "AppendEntries", "AppendReply": "AppendReply", "Heartbeat": "Heartbeat",
     "RoundHeartbeat": "Heartbeat", "HeartbeatReply": "HeartbeatReply",
     "RoundHeartbeatReply": "HeartbeatReply", "InstallSnapshot": "InstallSnapshot",
 }  # fmt: skip
-_NEEDED = {
+_REQUIRED_FIELDS = {
     "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
     "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
 }  # fmt: skip
@@ -162,22 +162,22 @@ class _Reader:
         self._static_logs = bool(self.record.disks) and _protocol_name(header) == "raft"
         #: For each server, the trace row of the latest message delivered to it. That row shows the
         #: server's state after it handled the message.
-        self._delivered: dict[str, dict[str, Any]] = {}
-        self._durable = {"VoteReply", "AppendReply", "AppendEntries"}
+        self._last_deliveries: dict[str, dict[str, Any]] = {}
+        self._durable_kinds = {"VoteReply", "AppendReply", "AppendEntries"}
         if '"vote_requests_wait_for_disk": false' not in setup:
-            self._durable.add("VoteRequest")
+            self._durable_kinds.add("VoteRequest")
         self._step = self._time = 0
-        self._sent: set[int | None] = set()
-        self._won = {self.record.leader}
+        self._sent_numbers: set[int | None] = set()
+        self._election_winners = {self.record.leader}
         #: Each server's disk writes since its last start, as (completion time, line in the trace
         #: file).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
         #: Maps each server that lost its disk to its restart event. The server counts as crashed
         #: until it reports a term again. Its entry is then removed.
-        self._retired: dict[str, RaftEvent] = {}
-        self._changes: dict[tuple[int | None, int], RaftEvent] = {}
+        self._diskless_restarts: dict[str, RaftEvent] = {}
+        self._changes_without_voters: dict[tuple[int | None, int], RaftEvent] = {}
 
-    def _gap(self, line: int, what: str = "lacks a field") -> None:
+    def _note_gap(self, line: int, what: str = "lacks a field") -> None:
         self.record.gap = self.record.gap or Gap(line, what)
         self.record.replayable &= what != "lacks a field"
 
@@ -190,43 +190,43 @@ class _Reader:
     def add(self, line: int, row: dict[str, Any]) -> None:
         kind, step, time = row.get("kind"), number(row, "step"), row.get("time_ns")
         if kind is None or step is None or type(time) is not int:
-            self._gap(line)
+            self._note_gap(line)
             time = None
         else:
             if step - self._step not in (0, 1) or time < self._time:
-                self._gap(line, "does not directly follow the row before it")
+                self._note_gap(line, "does not directly follow the row before it")
             self._step, self._time = step, time
         e = RaftEvent(line, self._server(row, "node"), time=time)
         if e.server not in self._writes:
             if "node" not in row and kind in ("send", "deliver", "view", "note", "write"):
-                self._gap(line)
+                self._note_gap(line)
             return
-        if not self._fill(e, kind, row):
+        if not self._fill_event(e, kind, row):
             return
         if self._static_logs:
             log = self.record.disks[e.server].log
             e.last, e.last_term = log.last, log.term_at(log.last)
-        if e.server in self._retired and e.term:
-            self._retired.pop(e.server).kind = "restart"
+        if e.server in self._diskless_restarts and e.term:
+            self._diskless_restarts.pop(e.server).kind = "restart"
         self.record.events.append(e)
 
-    def _fill(self, e: RaftEvent, kind: str | None, row: dict[str, Any]) -> bool:
+    def _fill_event(self, e: RaftEvent, kind: str | None, row: dict[str, Any]) -> bool:
         """Fills in an event from a trace row, and returns whether the event is worth keeping."""
         if kind in ("view", "leader", "send"):
             if "role" not in row or "epoch" not in row:
-                self._gap(e.line)
+                self._note_gap(e.line)
             elif row["role"] in _ROLES:
                 e.role, e.term = row["role"], number(row, "epoch") or None
-            if kind == "leader" and e.server not in self._won:
-                self._gap(e.line, "lacks the note that belongs to it")
+            if kind == "leader" and e.server not in self._election_winners:
+                self._note_gap(e.line, "lacks the note that belongs to it")
         if kind == "deliver":
-            self._delivered[e.server] = row
+            self._last_deliveries[e.server] = row
         if kind in ("send", "deliver"):
-            return self._message(e, kind == "send", row)
+            return self._read_message(e, kind == "send", row)
         if kind == "note":
-            return self._note(e, row)
+            return self._read_note(e, row)
         if kind == "action":
-            return self._action(e, row)
+            return self._read_action(e, row)
         if kind == "write":
             e.kind = "write"
             self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
@@ -237,10 +237,10 @@ class _Reader:
             e.kind, e.detail = "broken", row["invariant"]
         return e.kind != "state" or e.role is not None
 
-    def _action(self, e: RaftEvent, row: dict[str, Any]) -> bool:
+    def _read_action(self, e: RaftEvent, row: dict[str, Any]) -> bool:
         action, writes = row.get("action"), self._writes[e.server]
         if action is None:
-            self._gap(e.line)
+            self._note_gap(e.line)
         if action == "crash":
             e.kind = "crash"
             writes[:] = [(0, max(line for done, line in writes if done <= max(self._time, 0)))]
@@ -250,21 +250,21 @@ class _Reader:
             e.kind, e.detail = "restart", writes[-1][1]
             if e.detail == -1 and not self._static_logs:
                 e.kind = "crash"
-                self._retired.setdefault(e.server, e)
+                self._diskless_restarts.setdefault(e.server, e)
         return e.kind != "state"
 
-    def _note(self, e: RaftEvent, row: dict[str, Any]) -> bool:
+    def _read_note(self, e: RaftEvent, row: dict[str, Any]) -> bool:
         if "note" not in row or "epoch" not in row:
-            self._gap(e.line)
+            self._note_gap(e.line)
         if row.get("note") not in _NOTES:
             return False
         what, field = _NOTES[row["note"]]
         fields = row.get("fields", {})
         value: Any = (self._server if what == "vote" else number)(fields, field)
         if value in (None, NOBODY):
-            self._gap(e.line)
+            self._note_gap(e.line)
             return False
-        after = row if what in ("last", "change") else self._delivered.get(e.server, {})
+        after = row if what in ("last", "change") else self._last_deliveries.get(e.server, {})
         if "step" in row and row["step"] == after.get("step"):
             leads = row.get("role") == after.get("role") == "leader"
             if leads or after is not row:
@@ -272,7 +272,7 @@ class _Reader:
         if what in _ROLES:
             e.role, e.term = what, value
             if what == "leader":
-                self._won.add(e.server)
+                self._election_winners.add(e.server)
         elif what == "vote":
             e.vote = value
         elif what in ("last", "commit"):
@@ -281,25 +281,29 @@ class _Reader:
             # The trace note about a membership change does not list the new voters. They are filled
             # in later, from the first message that carries this log entry.
             e.kind, e.last = what, value
-            self._changes[number(row, "epoch"), value] = e
+            self._changes_without_voters[number(row, "epoch"), value] = e
         else:
             e.kind, e.detail = what, value
         return True
 
-    def _message(self, e: RaftEvent, sends: bool, row: dict[str, Any]) -> bool:
-        kind, fields = _KINDS.get(row.get("message_kind", "")), row.get("fields", {})
+    def _read_message(self, e: RaftEvent, sends: bool, row: dict[str, Any]) -> bool:
+        kind, fields = _MESSAGE_KINDS.get(row.get("message_kind", "")), row.get("fields", {})
         if kind is None and "message_kind" in row:
             return False
         peer, term = str(row.get("peer", NOBODY)), number(fields, "term")
         if kind is None or term is None or peer not in self._writes:
-            self._gap(e.line)
+            self._note_gap(e.line)
             return False
         # Skip the heartbeats of a failure detector, which have no term and are not part of Raft.
         if term == 0:
             return False
         end = fields.get("last_log", fields.get("previous", {"term": None, "index": None}))
-        if "message" not in row or not _NEEDED.get(kind, set()) <= fields.keys() or len(end) < 2:
-            self._gap(e.line)
+        if (
+            "message" not in row
+            or not _REQUIRED_FIELDS.get(kind, set()) <= fields.keys()
+            or len(end) < 2
+        ):
+            self._note_gap(e.line)
         entries = fields.get("entries", fields.get("applied", ()))
         ok = fields.get("granted", fields.get("success"))
         m = Message(
@@ -314,20 +318,26 @@ class _Reader:
             len(entries) if "applied" in fields else number(fields, "commit"),
             number(row, "message"),
         )
-        e.kind, e.message, e.durable = "send" if sends else "receive", m, kind in self._durable
+        e.kind, e.message, e.durable = (
+            "send" if sends else "receive",
+            m,
+            kind in self._durable_kinds,
+        )
         if not sends:
-            if m.number not in self._sent:
-                self._gap(e.line, "receives a message that no earlier line sends")
+            if m.number not in self._sent_numbers:
+                self._note_gap(e.line, "receives a message that no earlier line sends")
             return True
-        if m.number in self._sent and m.number is not None:
+        if m.number in self._sent_numbers and m.number is not None:
             # Skip this row, because the network duplicated the message and the first copy was
             # already read.
             return False
-        self._sent.add(m.number)
-        for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):
+        self._sent_numbers.add(m.number)
+        for index, entry in enumerate(
+            entries if self._changes_without_voters else (), start=(m.at or 0) + 1
+        ):
             members = entry.get("members") or {}
             halves = [tuple(map(str, members.get(half, "?"))) for half in ("voters", "old_voters")]
-            change = self._changes.pop((entry.get("term"), index), None)
+            change = self._changes_without_voters.pop((entry.get("term"), index), None)
             if change and halves[0] and {*halves[0], *halves[1]} <= self._writes.keys():
                 change.detail = tuple(halves)
         return True
