@@ -208,7 +208,7 @@ setup_build() {
     hash -r
 }
 
-# --- The tools of the tests: dev/test.sh and noxfile.py install each when they first need it --------
+# --- The tools of the tests: a script installs each when it first needs it ---------------------------
 
 # unpack_debian PACKAGE: unpacks a package of Debian or Ubuntu below build/debian. Unlike an
 # installation, this needs no root and starts no service.
@@ -387,9 +387,8 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     if [ "${1:-}" = --edit ]; then
         say "building electionlab (the first time, this takes a few minutes)"
         setup_test_packages
-        pip_install --no-build-isolation -e ".[plot,sweep]" codespell nox pre-commit \
-            pybind11-stubgen zizmor
-        say "try: .venv/bin/nox -s tests -- tests/python/traces/test_trace.py"
+        pip_install --no-build-isolation -e . codespell pre-commit pybind11-stubgen zizmor
+        say "try: .venv/bin/pytest tests/python/traces/test_trace.py"
     else
         setup_package
         say "electionlab is installed: .venv/bin/electionlab --help"

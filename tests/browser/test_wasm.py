@@ -43,7 +43,7 @@ def test_the_committed_module_matches_the_native_engine(browser: Any) -> None:
             "([text, json]) => replies(Uint8Array.from(atob(text), (c) => c.charCodeAt(0)), json)",
             [module, requests_as_json()],
         )
-    assert not differences(replies), f"{ENGINE.name} is stale: run `nox -s wasm` and commit it"
+    assert not differences(replies), f"{ENGINE.name} is stale: run `bash dev/generate.sh wasm`"
 
 
 # --- saved pages ----------------------------------------------------------------------------------

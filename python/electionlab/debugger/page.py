@@ -18,7 +18,7 @@ from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.traces.trace import Trace
 
 FOLDER = Path(__file__).parent / "web"
-#: The simulation engine, compiled to WebAssembly by ``nox -s wasm``.
+#: The simulation engine, compiled to WebAssembly by ``dev/generate.sh wasm``.
 ENGINE = FOLDER / "engine.wasm.gz"
 #: The names of the JavaScript source files. They are concatenated in this order to form the page's
 #: script.

@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Writes the committed files that are made from the code.
+#
+#   dev/generate.sh        the type stubs, the scenarios and the tables in docs/
+#   dev/generate.sh wasm   the WebAssembly engine of the saved pages
+. "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
+
+has_venv || fail "first run: bash dev/setup.sh --edit"
+case ${1:-} in
+"")
+    python dev/generate/stubs.py
+    python dev/generate/scenarios.py --rewrite
+    python dev/generate/tables.py
+    ;;
+wasm)
+    setup_emscripten
+    once zopfli pip_install zopfli==0.4.3
+    python dev/generate/wasm.py
+    ;;
+*) fail "no argument '$1'; give none, or wasm" ;;
+esac
