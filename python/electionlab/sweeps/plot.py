@@ -213,6 +213,19 @@ def _headline(what: str, unit: str, found: Sequence[Estimate]) -> str:
     return title + f"{' ' if bounds else chr(10)}({'; '.join(remarks)})" * bool(remarks)
 
 
+def _clear_minimum(curve: Sequence[Estimate]) -> int | None:
+    """Returns the index of an inner point whose whole interval lies below all other intervals.
+
+    The lowest of many estimates is often the lowest by chance, and a minimum at an end of the curve
+    may lie outside the swept values. Both give None.
+    """
+    if len(curve) < 3 or not all(map(_is_known, curve)) or any(one.warning for one in curve):
+        return None
+    best = min(range(len(curve)), key=lambda k: curve[k].value)
+    is_clear = all(curve[best].high < one.low for k, one in enumerate(curve) if k != best)
+    return best if is_clear and 0 < best < len(curve) - 1 else None
+
+
 def _is_numeric(values: Iterable[Any]) -> bool:
     kinds = (int, float, np.integer, np.floating)
     return all(isinstance(v, kinds) and not isinstance(v, bool) for v in values)
@@ -343,7 +356,14 @@ def plot_sweep_lines(
     charts.label_axes(ax, style.escaped(text.axis(result, x)), _y_label(ax, what, unit))
     charts.show_legend(ax, entries)
     pooled = f"; pooled over {', '.join(pool)}" if pool else ""
-    charts.write_heading(ax, _headline(what, unit, found), text.caption(result) + pooled, title)
+    headline = _headline(what, unit, found)
+    by_place = [estimates[key] for key in sorted(estimates)]
+    if len(curves) == 1 and (best := _clear_minimum(by_place)) is not None:
+        swept_unit = text.parameter(x)[1]
+        setting = f"{text.names(list(values.values()))[best]} {swept_unit}".strip()
+        lowest = charts.amount(by_place[best].value, unit)
+        headline = f"The {what} is lowest at {setting}: {lowest}"
+    charts.write_heading(ax, headline, text.caption(result) + pooled, title)
     return ax
 
 

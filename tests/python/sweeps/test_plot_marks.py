@@ -414,3 +414,20 @@ def test_the_interval_of_a_share_of_0_is_not_stretched(most: int, scale: str) ->
     assert ax.get_yscale() == scale
     ends = [(0, 0), (0, result.estimate("agreed_ms", "share", point=0).high)]
     assert np.ptp(ax.transData.transform(ends)[:, 1]) < 0.1 * ax.bbox.height
+
+
+@pytest.mark.parametrize(
+    ("medians", "named"),
+    [
+        ({30: 400, 10: 900, 20: 200}, True),
+        ({10: 900, 20: 200, 30: 200.1}, False),  # the intervals overlap
+        ({10: 200, 20: 400, 30: 900}, False),  # a smaller x may be better still
+        ({10: 900, 20: 200, 30: LATE}, False),  # the title must count the lower bound
+    ],
+)
+def test_the_title_of_a_curve_names_only_a_clear_minimum(
+    medians: dict[int, float], named: bool
+) -> None:
+    result = made({x: median * np.linspace(0.9, 1.1, 1001) for x, median in medians.items()})
+    title = result.plot_lines("x", "agreed_ms").get_title("left")
+    assert "lowest at 20: 200 ms" in title if named else "lowest" not in title
