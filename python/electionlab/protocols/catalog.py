@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import textwrap
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -317,32 +318,81 @@ def _python_type(option: dict[str, Any]) -> str:
     return "str | TimeoutPolicy" if is_policy else _PYTHON_TYPES[option["type"]]
 
 
+#: The options that most users of Raft need. For other protocols, these are their first five.
+_MAIN_OPTIONS = dict.fromkeys(
+    ("raft", "raft_log"),
+    ("election_timeout_ms", "heartbeat_interval_ms", "pre_vote", "check_quorum", "priorities"),
+)
+
+
+def _main_options(about: dict[str, Any]) -> Sequence[str]:
+    """Returns the names of the options that `help` shows first."""
+    names = [option["name"] for option in about["options"] if option["name"] != "mutations"]
+    return _MAIN_OPTIONS.get(about["name"].removesuffix("_with_workload"), names[:5])
+
+
+class _ShortSignature(inspect.Signature):
+    """Has all options, for editors, but prints none, so that `help` begins with the example."""
+
+    def __str__(self) -> str:
+        return "(nodes, **options)"
+
+    def format(self, **_: Any) -> str:  # `help` calls this from Python 3.13 on
+        return str(self)
+
+
 def _class_name(name: str) -> str:
     return "".join(part.capitalize() for part in name.split("_"))
 
 
-def _class_doc(about: dict[str, Any]) -> str:
+def _example(about: dict[str, Any]) -> list[str]:
+    """Returns the lines of a built-in protocol's example, and an empty line after them."""
+    lines = [
+        ">>> import electionlab as el",
+        f">>> cluster = el.Cluster(el.{_class_name(about['name'])}(nodes=5), seed=7)",
+        ">>> leader = cluster.run_until_leader()",
+    ]
+    if about["fails_over"]:
+        lines += [
+            ">>> event = cluster.crash(leader.node)",
+            ">>> successor = cluster.run_until_new_leader()",
+        ]
+    return [*lines, ""]
+
+
+def _option_doc(option: dict[str, Any]) -> str:
+    doc = option["doc"]
+    if option["choices"]:
+        some = "Of" if option["type"] == "mutations" else "One of"
+        doc += f" {some} " + ", ".join(repr(c) for c in option["choices"]) + "."
+    return textwrap.fill(
+        f"{option['name']}: {doc} Default {_shown(option['default'])}.",
+        width=92,
+        initial_indent=" " * 4,
+        subsequent_indent=" " * 8,
+        break_on_hyphens=False,
+    )
+
+
+def _class_doc(about: dict[str, Any], library: str = "") -> str:
+    options = {option["name"]: _option_doc(option) for option in about["options"]}
+    is_exported = not library and not about["name"].endswith("_with_workload")
     lines = [
         f"{about['title']}.",
         "",
-        f"Needs: {about['assumptions']}.",
-        f"Cost: {about['cost']}.",
-        f"Weaknesses: {about['weaknesses']}.",
-        "",
+        *(_example(about) if is_exported else ()),
         "Args:",
         f"    nodes: The number of members, from 1 to {about['max_nodes']}, or their labels,",
         '        such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in',
         "        sorted order. The list gives the order of a ring, and of the entries in options",
         "        that have one entry per node.",
-    ]
-    for option in about["options"]:
-        doc = option["doc"]
-        if option["choices"]:
-            some = "Of" if option["type"] == "mutations" else "One of"
-            doc += f" {some} " + ", ".join(repr(c) for c in option["choices"]) + "."
-        lines.append(f"    {option['name']}: {doc} Default {_shown(option['default'])}.")
-    lines += [
+        *[options.pop(name) for name in _main_options(about)],
         "",
+        f"Needs: {about['assumptions']}.",
+        f"Cost: {about['cost']}.",
+        f"Weaknesses: {about['weaknesses']}.",
+        "",
+        *(["Other Parameters:", *options.values(), ""] if options else ()),
         "Raises:",
         "    ValueError: An option is unknown or out of range; the message names it.",
         "",
@@ -418,7 +468,7 @@ def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> ty
                 annotation=_python_type(option),
             )
         )
-    signature = inspect.Signature(parameters)
+    signature = _ShortSignature(parameters)
 
     def __init__(self: Protocol, nodes: NodesArgument, **options: Any) -> None:
         Protocol.__init__(self, nodes, **options)
@@ -429,7 +479,7 @@ def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> ty
         (Protocol,),
         {
             "__init__": __init__,
-            "__doc__": _class_doc(about),
+            "__doc__": _class_doc(about, library),
             "__module__": __name__,
             "name": about["name"],
             "engine_name": build or about["name"],

@@ -51,42 +51,92 @@ def loaded_class(build: str, library: str) -> type[Protocol]: ...
 class Raft(Protocol):
     """Raft leader election.
 
-    Needs: crash faults, durable votes; timing matters only for liveness.
-    Cost: 2(n-1) messages per attempt.
-    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        election_timeout_ms: Range of the election timeout, including both ends, or a distribution with a min_ms. Should exceed the heartbeat interval. Default (150, 300).
+        election_timeout_ms: Range of the election timeout, including both ends, or a
+            distribution with a min_ms. Should exceed the heartbeat interval. Default (150,
+            300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). With 'last_contact', a follower checks only at such intervals whether the leader has been silent for the minimum (hashicorp/raft). It can also be a TimeoutPolicy of your own. One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term', 'last_contact'. Default 'redrawn'.
+        pre_vote: Whether a node asks who would vote for it before it raises its term. A node
+            that still hears from a leader says no (thesis, 9.6). Default False.
+        check_quorum: A leader steps down when no quorum has answered its heartbeats for a
+            quorum timeout (6.2). Default False.
+        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node
+            below the target priority neither runs for election nor gets votes. The target falls
+            while there is no leader. A node with priority 0 never runs. Default ().
+
+    Needs: crash faults, durable votes; timing matters only for liveness.
+    Cost: 2(n-1) messages per attempt.
+    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
+
+    Other Parameters:
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the
+            paper), once per start, at each tick past the minimum, as a whole number of ticks,
+            each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once
+            per term (etcd). With 'last_contact', a follower checks only at such intervals
+            whether the leader has been silent for the minimum (hashicorp/raft). It can also be
+            a TimeoutPolicy of your own. One of 'redrawn', 'drawn_once', 'redrawn_each_tick',
+            'quantised', 'rounded', 'quantised_per_term', 'last_contact'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
-        candidate_timeout_ms: The timeout of a node that runs for election, or a list with a range or a distribution for each attempt, whose last entry repeats. If empty, election_timeout_ms is used. Default ().
-        retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the order of `nodes`. By default, all logs are empty. Default ().
-        terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
-        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
-        pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
-        check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
-        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
-        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
-        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
-        reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
-        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
-        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
-        non_voters: Nodes that follow the leader but neither vote nor run for election (learners). Default ().
+        candidate_timeout_ms: The timeout of a node that runs for election, or a list with a
+            range or a distribution for each attempt, whose last entry repeats. If empty,
+            election_timeout_ms is used. Default ().
+        retry_interval_ms: How often a candidate resends its request to nodes that have not
+            answered. With 0, it never does. Default 0.
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the
+            order of `nodes`. By default, all logs are empty. Default ().
+        terms: Each node's initial term, in the order of `nodes`. It must be at least the last
+            term in the node's log. The default is the highest term in any log. Default ().
+        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's
+            guarantees do not hold for them. Default False.
+        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how
+            long a handover may take. With 0, the minimum of election_timeout_ms is used.
+            Default 0.
+        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of
+            election_timeout_ms after it last heard from the leader (4.2.3). Default False.
+        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather
+            than elapsed time, to decide how long to withhold votes and PreVotes. It withholds
+            them only while it knows a leader, as in etcd. Default False.
+        reads: How a leader answers the command Read: after a confirming round of heartbeats,
+            under a lease (votes are then withheld as with leader_stickiness), or unchecked. One
+            of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
+        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to
+            999999. Leases are shortened accordingly. Default 0.
+        non_voters: Nodes that follow the leader but neither vote nor run for election
+            (learners). Default ().
         witnesses: Nodes that vote but never run for election. Default ().
-        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
-        backoff_limit_ms: After each failed election, a node doubles the maximum of its election timeout, up to this limit. With 0, the timeout never grows. Default 0.
-        priority_takeover: A leader hands over to a follower that has a higher priority and has caught up. Default False.
-        failure_detector: Every process tells all others at each heartbeat interval that it is alive, even while it writes. They count this like a heartbeat or an answer to one. Default False.
-        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer them while they write, as in hashicorp/raft. Default True.
-        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for others. If not, it asks first, but handles the answers only after the write. Default True.
-        election_timer_waits_for_disk: Whether the election timer starts only after the node has written its vote or its new entries. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check'. Default ().
+        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the
+            quorum is marked 'unsafe'. Default 'majority'.
+        backoff_limit_ms: After each failed election, a node doubles the maximum of its election
+            timeout, up to this limit. With 0, the timeout never grows. Default 0.
+        priority_takeover: A leader hands over to a follower that has a higher priority and has
+            caught up. Default False.
+        failure_detector: Every process tells all others at each heartbeat interval that it is
+            alive, even while it writes. They count this like a heartbeat or an answer to one.
+            Default False.
+        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not,
+            nodes send and answer them while they write, as in hashicorp/raft. Default True.
+        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for
+            others. If not, it asks first, but handles the answers only after the write. Default
+            True.
+        election_timer_waits_for_disk: Whether the election timer starts only after the node has
+            written its vote or its new entries. Default False.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote',
+            'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader',
+            'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check',
+            'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted',
+            'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term',
+            'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check'.
+            Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -130,22 +180,39 @@ class Raft(Protocol):
 class Bully(Protocol):
     """Bully election.
 
-    Needs: bounded delay, crash faults only, no pauses, no partitions.
-    Cost: m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector.
-    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Bully(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed two one-way delays. Default 50.
-        coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it starts a new election. Must exceed answer_timeout_ms plus two one-way delays. Default 150.
+        answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed
+            two one-way delays. Default 50.
+        coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it
+            starts a new election. Must exceed answer_timeout_ms plus two one-way delays.
+            Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        leader_timeout_ms: How long the leader may be silent before a node considers it dead. Should exceed the heartbeat interval plus the variation in delay. Default 200.
-        minimum_nodes: A node leads only while this many nodes follow it, including itself (Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms must exceed two one-way delays. Default 1.
-        announce_at_once: The shortcut of many courses: if the second highest node notices that the highest is silent, it announces itself without sending ELECTION. A wrong suspicion then creates two leaders. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
+        leader_timeout_ms: How long the leader may be silent before a node considers it dead.
+            Should exceed the heartbeat interval plus the variation in delay. Default 200.
+        minimum_nodes: A node leads only while this many nodes follow it, including itself
+            (Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms
+            must exceed two one-way delays. Default 1.
+
+    Needs: bounded delay, crash faults only, no pauses, no partitions.
+    Cost: m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector.
+    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
+
+    Other Parameters:
+        announce_at_once: The shortcut of many courses: if the second highest node notices that
+            the highest is silent, it announces itself without sending ELECTION. A wrong
+            suspicion then creates two leaders. Default False.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -169,21 +236,38 @@ class Bully(Protocol):
 class Ring(Protocol):
     """Ring election with a collected list.
 
-    Needs: bounded delay, crash faults only, no partitions, a known ring.
-    Cost: 2 x live messages per initiator (Theta(n^2) ids), as many acknowledgements.
-    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Ring(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Elections travel clockwise only. Default ().
-        ack_timeout_ms: How long a node waits for an acknowledgement before it skips its successor. Must exceed two one-way delays. Default 40.
-        round_timeout_ms: How long a node waits for an election to end before it starts a new one. It waits at least 2 n ack_timeout_ms, enough for two rounds that skip all other nodes. Default 600.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Elections travel clockwise only. Default ().
+        ack_timeout_ms: How long a node waits for an acknowledgement before it skips its
+            successor. Must exceed two one-way delays. Default 40.
+        round_timeout_ms: How long a node waits for an election to end before it starts a new
+            one. It waits at least 2 n ack_timeout_ms, enough for two rounds that skip all other
+            nodes. Default 600.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        leader_timeout_ms: How long the leader may be silent before a node considers it dead. Should exceed the heartbeat interval plus the variation in delay. After an election, a node waits at least n ack_timeout_ms, because the winner may hear the result only after the other nodes have been skipped. Default 200.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'. Default ().
+        leader_timeout_ms: How long the leader may be silent before a node considers it dead.
+            Should exceed the heartbeat interval plus the variation in delay. After an election,
+            a node waits at least n ack_timeout_ms, because the winner may hear the result only
+            after the other nodes have been skipped. Default 200.
+
+    Needs: bounded delay, crash faults only, no partitions, a known ring.
+    Cost: 2 x live messages per initiator (Theta(n^2) ids), as many acknowledgements.
+    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
+
+    Other Parameters:
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'.
+            Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -206,18 +290,25 @@ class Ring(Protocol):
 class LeLann(Protocol):
     """Le Lann's ring election: every id goes all the way round.
 
-    Needs: no message is lost, no node crashes, a ring of known size; any delay.
-    Cost: n^2 messages, no matter which nodes start.
-    Weaknesses: nodes wait forever if an id is lost; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.LeLann(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
+            is not shuffled. Default 0.
+
+    Needs: no message is lost, no node crashes, a ring of known size; any delay.
+    Cost: n^2 messages, no matter which nodes start.
+    Weaknesses: nodes wait forever if an id is lost; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -237,18 +328,25 @@ class LeLann(Protocol):
 class ChangRoberts(Protocol):
     """Chang and Roberts' ring election: only greater ids are passed on.
 
-    Needs: no message is lost, no node crashes; any delay, in any order.
-    Cost: if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
-    Weaknesses: nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.ChangRoberts(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
+            is not shuffled. Default 0.
+
+    Needs: no message is lost, no node crashes; any delay, in any order.
+    Cost: if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
+    Weaknesses: nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -268,18 +366,25 @@ class ChangRoberts(Protocol):
 class Franklin(Protocol):
     """Franklin's ring election: only local maxima stay active.
 
-    Needs: no message is lost, no node crashes; any delay; the cost holds only if links deliver in order.
-    Cost: 2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most 2n floor(lg n) + 3n.
-    Weaknesses: may never finish if a message is lost; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Franklin(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel both ways. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
+            is not shuffled. Default 0.
+
+    Needs: no message is lost, no node crashes; any delay; the cost holds only if links deliver in order.
+    Cost: 2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most 2n floor(lg n) + 3n.
+    Weaknesses: may never finish if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -299,19 +404,28 @@ class Franklin(Protocol):
 class Peterson(Protocol):
     """Peterson's and Dolev, Klawe and Rodeh's ring elections: n log n, one way.
 
-    Needs: no message is lost, no node crashes; any delay; links deliver in order.
-    Cost: at most 2n floor(lg n) + n messages (improved: about 1.44 n lg n), n to announce.
-    Weaknesses: may fail if messages are reordered; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Peterson(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
-        variant: Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages per phase, and the improved one sends one. One of 'peterson', 'peterson_improved', 'dolev_klawe_rodeh'. Default 'peterson'.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
+            is not shuffled. Default 0.
+        variant: Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages
+            per phase, and the improved one sends one. One of 'peterson', 'peterson_improved',
+            'dolev_klawe_rodeh'. Default 'peterson'.
+
+    Needs: no message is lost, no node crashes; any delay; links deliver in order.
+    Cost: at most 2n floor(lg n) + n messages (improved: about 1.44 n lg n), n to announce.
+    Weaknesses: may fail if messages are reordered; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -332,18 +446,25 @@ class Peterson(Protocol):
 class HirschbergSinclair(Protocol):
     """Hirschberg and Sinclair's ring election: probes that double their reach.
 
-    Needs: no message is lost or duplicated, no node crashes; any delay, in any order.
-    Cost: at most 8n (1 + ceil(lg n)) messages, n to announce.
-    Weaknesses: may never elect a leader if a message is lost; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.HirschbergSinclair(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel both ways. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring
+            is not shuffled. Default 0.
+
+    Needs: no message is lost or duplicated, no node crashes; any delay, in any order.
+    Cost: at most 8n (1 + ceil(lg n)) messages, n to announce.
+    Weaknesses: may never elect a leader if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -363,19 +484,27 @@ class HirschbergSinclair(Protocol):
 class ItaiRodeh(Protocol):
     """Itai and Rodeh's election on anonymous rings: random ids.
 
-    Needs: the ring's size is known, no message is lost or duplicated, no node crashes; any delay, in any order.
-    Cost: O(n log n) messages on average, unbounded in the worst case; n to announce.
-    Weaknesses: several leaders if the assumed ring size is wrong; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.ItaiRodeh(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        order: The nodes in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
-        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
-        ids: Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used. Default 0.
-        ring_size: The ring size that the nodes assume; at most 10^9. With 0, they know the true size. Default 0.
+        order: The nodes in clockwise order, each exactly once. If empty, they ascend from 1.
+            Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join
+            when a message reaches them. Default ().
+        ids: Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used.
+            Default 0.
+        ring_size: The ring size that the nodes assume; at most 10^9. With 0, they know the true
+            size. Default 0.
+
+    Needs: the ring's size is known, no message is lost or duplicated, no node crashes; any delay, in any order.
+    Cost: O(n log n) messages on average, unbounded in the worst case; n to announce.
+    Weaknesses: several leaders if the assumed ring size is wrong; a leader's crash goes unnoticed; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -396,22 +525,35 @@ class ItaiRodeh(Protocol):
 class FloodMax(Protocol):
     """FloodMax: the greatest id floods a graph, round by round.
 
-    Needs: a connected graph of known diameter, no message is lost or duplicated, no node crashes; optimised: all nodes start together and delays are shorter than a round.
-    Cost: diameter x 2 edges; optimised: at most that.
-    Weaknesses: several leaders if the diameter is underestimated or the optimised variant's rounds are too short; a leader's crash goes unnoticed; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.FloodMax(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        variant: Whether a node sends in every round, or only after it learns of a greater id. One of 'plain', 'optimised'. Default 'plain'.
-        topology: The shape of the graph. With 'edges', the option `edges` defines it. One of 'ring', 'line', 'star', 'complete', 'grid', 'edges'. Default 'ring'.
-        edges: Pairs of neighbours, for topology='edges' only. Each pair appears once, and together they must connect all nodes. Default ().
-        order: The ids along the ring or line, outward from a star's centre, or along a grid's rows. If empty, they ascend from 1. Default ().
-        columns: The number of columns in a grid, whose last row may be shorter. With 0, the grid is as square as possible. Default 0.
-        diameter: The diameter that the nodes assume, which is the number of rounds. With 0, they know the true diameter. Default 0.
-        round_ms: How long a round of variant='optimised' lasts. Should exceed every one-way delay. Default 20.
+        variant: Whether a node sends in every round, or only after it learns of a greater id.
+            One of 'plain', 'optimised'. Default 'plain'.
+        topology: The shape of the graph. With 'edges', the option `edges` defines it. One of
+            'ring', 'line', 'star', 'complete', 'grid', 'edges'. Default 'ring'.
+        edges: Pairs of neighbours, for topology='edges' only. Each pair appears once, and
+            together they must connect all nodes. Default ().
+        order: The ids along the ring or line, outward from a star's centre, or along a grid's
+            rows. If empty, they ascend from 1. Default ().
+        columns: The number of columns in a grid, whose last row may be shorter. With 0, the
+            grid is as square as possible. Default 0.
+
+    Needs: a connected graph of known diameter, no message is lost or duplicated, no node crashes; optimised: all nodes start together and delays are shorter than a round.
+    Cost: diameter x 2 edges; optimised: at most that.
+    Weaknesses: several leaders if the diameter is underestimated or the optimised variant's rounds are too short; a leader's crash goes unnoticed; no epoch.
+
+    Other Parameters:
+        diameter: The diameter that the nodes assume, which is the number of rounds. With 0,
+            they know the true diameter. Default 0.
+        round_ms: How long a round of variant='optimised' lasts. Should exceed every one-way
+            delay. Default 20.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -435,24 +577,43 @@ class FloodMax(Protocol):
 class ZkRecipe(Protocol):
     """ZooKeeper's election recipe.
 
-    Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
-    Cost: 1 event, 1 listing and its reply when a leader dies (n-1 of each if all watch the leader); regular pings to the service.
-    Weaknesses: no leader while the service is down; an isolated or paused leader may act after its session has expired.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.ZkRecipe(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
-        tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
-        connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
-        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
-        watch: The znode that a waiting member watches: its predecessor's, or the leader's, which wakes all of them at once. One of 'predecessor', 'leader'. Default 'predecessor'.
-        step_down_on_disconnect: Whether a leader stops acting while it is disconnected (Curator's LeaderLatch does), or only when it learns that its session has expired. Default True.
-        protected_create: Whether a member that lost the reply to its create looks for its znode, by the guid in the name, before it makes another. Default True.
-        poll_interval_ms: How often a follower lists the znodes to find out who leads. With 0, it does so only when a watch fires. Default 50.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
+        session_timeout_ms: How long a client may be silent before the service expires its
+            session, rounded up to the next tick. Default 300.
+        tick_ms: How often the service checks for silent sessions. The session timeout must be 2
+            to 20 ticks. Default 50.
+        connect_timeout_ms: Range of the time that a client waits for an answer before it tries
+            to connect again. Should exceed a round trip. Default (50, 100).
+        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it
+            is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
+        watch: The znode that a waiting member watches: its predecessor's, or the leader's,
+            which wakes all of them at once. One of 'predecessor', 'leader'. Default
+            'predecessor'.
+
+    Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
+    Cost: 1 event, 1 listing and its reply when a leader dies (n-1 of each if all watch the leader); regular pings to the service.
+    Weaknesses: no leader while the service is down; an isolated or paused leader may act after its session has expired.
+
+    Other Parameters:
+        step_down_on_disconnect: Whether a leader stops acting while it is disconnected
+            (Curator's LeaderLatch does), or only when it learns that its session has expired.
+            Default True.
+        protected_create: Whether a member that lost the reply to its create looks for its
+            znode, by the guid in the name, before it makes another. Default True.
+        poll_interval_ms: How often a follower lists the znodes to find out who leads. With 0,
+            it does so only when a watch fires. Default 50.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -478,24 +639,43 @@ class ZkRecipe(Protocol):
 class ZkLock(Protocol):
     """ZooKeeper lock znode: Kafka's controller, YARN's active.
 
-    Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
-    Cost: n-1 events and 4(n-1) requests with replies when a leader dies (yarn: 3(n-1) + 2, and a Fence); regular pings to the service.
-    Weaknesses: every change wakes all nodes; no leader while the service is down; an isolated or paused leader may act after its session has expired.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.ZkLock(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
-        tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
-        connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
-        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
-        flavour: With 'kafka', taking the lock increments an epoch znode. With 'yarn', the previous leader is fenced before the next one acts. One of 'kafka', 'yarn'. Default 'kafka'.
-        step_down_on_disconnect: Whether a leader stops acting while it is disconnected, or only when it learns that its session has expired (Kafka's controller). Default False.
-        fence_timeout_ms: For 'yarn': how long the previous leader has to answer. Should exceed a round trip. Default 50.
-        unfenced: For 'yarn': whether the new holder acts anyway ('goes_on') or releases the lock ('gives_up') if the previous leader does not answer. One of 'goes_on', 'gives_up'. Default 'goes_on'.
-        rejoin_delay_ms: For 'yarn': how long a node waits to rejoin after it releases the lock. Default 1000.
+        session_timeout_ms: How long a client may be silent before the service expires its
+            session, rounded up to the next tick. Default 300.
+        tick_ms: How often the service checks for silent sessions. The session timeout must be 2
+            to 20 ticks. Default 50.
+        connect_timeout_ms: Range of the time that a client waits for an answer before it tries
+            to connect again. Should exceed a round trip. Default (50, 100).
+        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it
+            is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
+        flavour: With 'kafka', taking the lock increments an epoch znode. With 'yarn', the
+            previous leader is fenced before the next one acts. One of 'kafka', 'yarn'. Default
+            'kafka'.
+
+    Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
+    Cost: n-1 events and 4(n-1) requests with replies when a leader dies (yarn: 3(n-1) + 2, and a Fence); regular pings to the service.
+    Weaknesses: every change wakes all nodes; no leader while the service is down; an isolated or paused leader may act after its session has expired.
+
+    Other Parameters:
+        step_down_on_disconnect: Whether a leader stops acting while it is disconnected, or only
+            when it learns that its session has expired (Kafka's controller). Default False.
+        fence_timeout_ms: For 'yarn': how long the previous leader has to answer. Should exceed
+            a round trip. Default 50.
+        unfenced: For 'yarn': whether the new holder acts anyway ('goes_on') or releases the
+            lock ('gives_up') if the previous leader does not answer. One of 'goes_on',
+            'gives_up'. Default 'goes_on'.
+        rejoin_delay_ms: For 'yarn': how long a node waits to rejoin after it releases the lock.
+            Default 1000.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -521,26 +701,45 @@ class ZkLock(Protocol):
 class Zab(Protocol):
     """Zab's fast leader election, discovery and new epoch.
 
-    Needs: crash faults, durable epochs; timing matters only for liveness.
-    Cost: (n-1)(2n-1) to n(n-1)(n+1)/2 notifications when all start, then 7(n-1).
-    Weaknesses: needs a majority; may wait a long time for a vote, because retries back off.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Zab(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        tick_time_ms: Length of a tick; above 0. A leader pings twice per tick. ZooKeeper uses 2000. Default 40.
-        init_limit: How many ticks each step of discovery and synchronisation may take; at least 1. Default 10.
-        sync_limit: How many ticks of silence make a leader and a follower disconnect; at least 1. Default 5.
-        finalize_wait_ms: How long a quorum of votes must stay unchallenged; above 0. Should exceed two one-way delays. ZooKeeper uses 200. Default 40.
-        min_notification_interval_ms: How long a node that is looking for a leader initially waits before it resends its vote; above 0. ZooKeeper uses 200. Default 40.
-        max_notification_interval_ms: The interval between resends doubles up to this limit, which must be at least the initial interval. ZooKeeper uses 60000. Default 400.
-        connect_retry_ms: Time between attempts to connect to the elected leader; above 0. ZooKeeper uses 100. Default 40.
-        connect_tries: How many refused connections make a follower start a new election; at least 1. ZooKeeper uses 5. Default 5.
-        histories: Each node's initial disk as (current epoch, epoch of its last zxid, counter of its last zxid), in the order of `nodes`. If empty, all nodes are new. Default ().
-        allow_impossible: Also accept histories that no run of Zab can produce. Zab's guarantees do not hold for them. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'fle_backward_round', 'fle_mixed_epochs'. Default ().
+        tick_time_ms: Length of a tick; above 0. A leader pings twice per tick. ZooKeeper uses
+            2000. Default 40.
+        init_limit: How many ticks each step of discovery and synchronisation may take; at least
+            1. Default 10.
+        sync_limit: How many ticks of silence make a leader and a follower disconnect; at least
+            1. Default 5.
+        finalize_wait_ms: How long a quorum of votes must stay unchallenged; above 0. Should
+            exceed two one-way delays. ZooKeeper uses 200. Default 40.
+        min_notification_interval_ms: How long a node that is looking for a leader initially
+            waits before it resends its vote; above 0. ZooKeeper uses 200. Default 40.
+
+    Needs: crash faults, durable epochs; timing matters only for liveness.
+    Cost: (n-1)(2n-1) to n(n-1)(n+1)/2 notifications when all start, then 7(n-1).
+    Weaknesses: needs a majority; may wait a long time for a vote, because retries back off.
+
+    Other Parameters:
+        max_notification_interval_ms: The interval between resends doubles up to this limit,
+            which must be at least the initial interval. ZooKeeper uses 60000. Default 400.
+        connect_retry_ms: Time between attempts to connect to the elected leader; above 0.
+            ZooKeeper uses 100. Default 40.
+        connect_tries: How many refused connections make a follower start a new election; at
+            least 1. ZooKeeper uses 5. Default 5.
+        histories: Each node's initial disk as (current epoch, epoch of its last zxid, counter
+            of its last zxid), in the order of `nodes`. If empty, all nodes are new. Default ().
+        allow_impossible: Also accept histories that no run of Zab can produce. Zab's guarantees
+            do not hold for them. Default False.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'fle_backward_round', 'fle_mixed_epochs'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -568,18 +767,28 @@ class Zab(Protocol):
 class GarciaMolina(Protocol):
     """Garcia-Molina's Bully, with states and reorganisation.
 
-    Needs: bounded delay, crash faults only, no pauses, no partitions.
-    Cost: 8(n-1) when all start, 9n-16 when the highest crashes.
-    Weaknesses: takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a fencing token.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.GarciaMolina(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        answer_timeout_ms: How long a node waits for the answer to a call before it considers the other node down. Must exceed two one-way delays. Default 50.
-        check_interval_ms: Time from one round of a coordinator's calls to the next; above 0. Default 50.
-        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it probes the coordinator or, if halted, starts an election. Should exceed check_interval_ms. Default 200.
+        answer_timeout_ms: How long a node waits for the answer to a call before it considers
+            the other node down. Must exceed two one-way delays. Default 50.
+        check_interval_ms: Time from one round of a coordinator's calls to the next; above 0.
+            Default 50.
+        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it
+            probes the coordinator or, if halted, starts an election. Should exceed
+            check_interval_ms. Default 200.
+
+    Needs: bounded delay, crash faults only, no pauses, no partitions.
+    Cost: 8(n-1) when all start, 9n-16 when the highest crashes.
+    Weaknesses: takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a fencing token.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -599,20 +808,33 @@ class GarciaMolina(Protocol):
 class Invitation(Protocol):
     """Garcia-Molina's Invitation algorithm.
 
-    Needs: crash faults, a durable counter; timing matters only for liveness.
-    Cost: 2(n-1) messages per check, 5(n-1) to merge all nodes.
-    Weaknesses: a coordinator on each side of a partition; group numbers cannot be used for fencing.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Invitation(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        check_interval_ms: How often a coordinator looks for other coordinators; above 0. Default 50.
-        answer_timeout_ms: How long a node waits for the answers to a call; above 0. Should exceed two one-way delays. Default 30.
-        invitation_timeout_ms: How long a coordinator waits for acceptances; above 0. Should exceed three one-way delays. Default 50.
-        merge_delay_ms: Before merging, a coordinator waits this long times the difference between the highest coordinator's id that it found and its own; above 0. Should exceed the sum of check_interval_ms, answer_timeout_ms and a one-way delay. Default 100.
-        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it probes the coordinator. Should exceed check_interval_ms. Default 200.
+        check_interval_ms: How often a coordinator looks for other coordinators; above 0.
+            Default 50.
+        answer_timeout_ms: How long a node waits for the answers to a call; above 0. Should
+            exceed two one-way delays. Default 30.
+        invitation_timeout_ms: How long a coordinator waits for acceptances; above 0. Should
+            exceed three one-way delays. Default 50.
+        merge_delay_ms: Before merging, a coordinator waits this long times the difference
+            between the highest coordinator's id that it found and its own; above 0. Should
+            exceed the sum of check_interval_ms, answer_timeout_ms and a one-way delay. Default
+            100.
+        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it
+            probes the coordinator. Should exceed check_interval_ms. Default 200.
+
+    Needs: crash faults, a durable counter; timing matters only for liveness.
+    Cost: 2(n-1) messages per check, 5(n-1) to merge all nodes.
+    Weaknesses: a coordinator on each side of a partition; group numbers cannot be used for fencing.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -634,21 +856,36 @@ class Invitation(Protocol):
 class Lease(Protocol):
     """Leases from a lease manager.
 
-    Needs: clock rates within 1 +- rho, no pauses; the manager keeps its disk.
-    Cost: 2 messages per grant or renewal, 2 per retry of a waiting member.
-    Weaknesses: the manager is a single point of failure; a paused holder still acts as leader when it resumes.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Lease(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last request that it granted; above 0. Default 150.
-        renew_interval_ms: Time between a holder's renewal requests. Must be below the part of lease_ttl_ms that the holder relies on. Default 50.
-        retry_interval_ms: Range of the random time between requests from a member without the lease; above 0. Default (30, 60).
-        drift_bound_ppm: The assumed bound rho on clock drift, in parts per million; below 500000. A holder relies on only (1 - rho) / (1 + rho) of lease_ttl_ms. Default 200.
-        count_from: When a holder starts timing its lease: on sending the request, or on receiving the answer, which is unsafe. One of 'sending', 'receiving'. Default 'sending'.
-        durable_grants: Whether the manager stores the lease holder on disk. If not, it waits for a whole lease_ttl_ms after a crash before it grants a lease. Default True.
+        lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last
+            request that it granted; above 0. Default 150.
+        renew_interval_ms: Time between a holder's renewal requests. Must be below the part of
+            lease_ttl_ms that the holder relies on. Default 50.
+        retry_interval_ms: Range of the random time between requests from a member without the
+            lease; above 0. Default (30, 60).
+        drift_bound_ppm: The assumed bound rho on clock drift, in parts per million; below
+            500000. A holder relies on only (1 - rho) / (1 + rho) of lease_ttl_ms. Default 200.
+        count_from: When a holder starts timing its lease: on sending the request, or on
+            receiving the answer, which is unsafe. One of 'sending', 'receiving'. Default
+            'sending'.
+
+    Needs: clock rates within 1 +- rho, no pauses; the manager keeps its disk.
+    Cost: 2 messages per grant or renewal, 2 per retry of a waiting member.
+    Weaknesses: the manager is a single point of failure; a paused holder still acts as leader when it resumes.
+
+    Other Parameters:
+        durable_grants: Whether the manager stores the lease holder on disk. If not, it waits
+            for a whole lease_ttl_ms after a crash before it grants a lease. Default True.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -671,23 +908,42 @@ class Lease(Protocol):
 class KubernetesLease(Protocol):
     """Kubernetes' leader election (client-go).
 
-    Needs: the API server keeps the lease; clock rates and latency bounded; no pauses.
-    Cost: 2 messages per elector and RetryPeriod, 4 for an election.
-    Weaknesses: does not fence; a leader keeps acting until RenewDeadline even if it sees another leader.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.KubernetesLease(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        lease_duration_ms: How long the record must stay unchanged before a candidate takes over; at least 1000. The record stores it rounded down to whole seconds. Default 15000.
-        renew_deadline_ms: How long a leader tries to renew before it gives up; below lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
-        retry_period_ms: Time between a leader's renewals, and between retries; above 0. Default 2000.
-        jitter_percent: A candidate adds a random delay of up to this percentage of retry_period_ms to each wait; at most 10000. client-go's JitterFactor of 1.2 corresponds to 120. Default 120.
-        request_timeout_ms: How long a request to the API server may take; above 0. Default 5000.
-        release_on_cancel: Whether a leader that stops clears the record, so that its successor does not have to wait. Default False.
-        stable_identity: Whether a restarted process keeps its identity, as it does if the identity is just the pod's name. Default False.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl', 'own_lease_duration'. Default ().
+        lease_duration_ms: How long the record must stay unchanged before a candidate takes
+            over; at least 1000. The record stores it rounded down to whole seconds. Default
+            15000.
+        renew_deadline_ms: How long a leader tries to renew before it gives up; below
+            lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
+        retry_period_ms: Time between a leader's renewals, and between retries; above 0. Default
+            2000.
+        jitter_percent: A candidate adds a random delay of up to this percentage of
+            retry_period_ms to each wait; at most 10000. client-go's JitterFactor of 1.2
+            corresponds to 120. Default 120.
+        request_timeout_ms: How long a request to the API server may take; above 0. Default
+            5000.
+
+    Needs: the API server keeps the lease; clock rates and latency bounded; no pauses.
+    Cost: 2 messages per elector and RetryPeriod, 4 for an election.
+    Weaknesses: does not fence; a leader keeps acting until RenewDeadline even if it sees another leader.
+
+    Other Parameters:
+        release_on_cancel: Whether a leader that stops clears the record, so that its successor
+            does not have to wait. Default False.
+        stable_identity: Whether a restarted process keeps its identity, as it does if the
+            identity is just the pod's name. Default False.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl',
+            'own_lease_duration'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -712,22 +968,38 @@ class KubernetesLease(Protocol):
 class EtcdRecipe(Protocol):
     """etcd's election (clientv3/concurrency).
 
-    Needs: the service keeps its disk; no assumption guarantees one leader at a time.
-    Cost: 6 messages and a watch to join; a crash wakes only the next in line.
-    Weaknesses: two leaders for a second, because clients time a session from the reply and poll for its end.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.EtcdRecipe(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 10000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        session_ttl_ms: TTL of a session's lease; a whole number of seconds, at least 1000. Default 60000.
-        count_from: When a client starts timing its session: on receiving a reply, as etcd's client does, or on sending the request. One of 'sending', 'receiving'. Default 'receiving'.
-        keep_alive_poll_ms: How often a client checks whether a keep-alive is due; above 0. Default 500.
-        deadline_poll_ms: How often a client checks whether its session has expired. With 0, it notices immediately. Default 1000.
-        server_poll_ms: How often the service checks for expired leases. With 0, it notices immediately. Default 500.
-        promote_extend_ms: Extra time that leases get on top of a full TTL when the service restarts (in etcd, the election timeout); 0 or more. Default 1000.
-        retry_interval_ms: How long a client waits for a reply before it retries; above 0. Default 500.
+        session_ttl_ms: TTL of a session's lease; a whole number of seconds, at least 1000.
+            Default 60000.
+        count_from: When a client starts timing its session: on receiving a reply, as etcd's
+            client does, or on sending the request. One of 'sending', 'receiving'. Default
+            'receiving'.
+        keep_alive_poll_ms: How often a client checks whether a keep-alive is due; above 0.
+            Default 500.
+        deadline_poll_ms: How often a client checks whether its session has expired. With 0, it
+            notices immediately. Default 1000.
+        server_poll_ms: How often the service checks for expired leases. With 0, it notices
+            immediately. Default 500.
+
+    Needs: the service keeps its disk; no assumption guarantees one leader at a time.
+    Cost: 6 messages and a watch to join; a crash wakes only the next in line.
+    Weaknesses: two leaders for a second, because clients time a session from the reply and poll for its end.
+
+    Other Parameters:
+        promote_extend_ms: Extra time that leases get on top of a full TTL when the service
+            restarts (in etcd, the election timeout); 0 or more. Default 1000.
+        retry_interval_ms: How long a client waits for a reply before it retries; above 0.
+            Default 500.
         watch_check_ms: How often a client re-registers a watch; above 0. Default 2000.
 
     Raises:
@@ -753,9 +1025,9 @@ class EtcdRecipe(Protocol):
 class Paxos(Protocol):
     """Paxos, single decree.
 
-    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
-    Cost: 4(n-1) messages with one proposer, and n-1 to tell all.
-    Weaknesses: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Paxos(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
 
     Args:
         nodes: The number of members, from 1 to 999, or their labels,
@@ -763,15 +1035,33 @@ class Paxos(Protocol):
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
         proposers: The nodes that propose, in this order; all nodes if empty. Default ().
-        propose_after_ms: Range of the time from a proposer's start to its first proposal. Default (0, 100).
-        stagger_ms: Each proposer waits this much longer than the one before it in the list. Default 0.
-        values: The value that each node proposes, in the order of `nodes`. If empty, each node proposes itself and the chosen node leads. Default ().
-        backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0 it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
-        round_timeout_ms: How long a proposer waits for answers from a quorum before it retries; above 0. Default 100.
-        learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells everyone, or to the proposer only, or to all nodes. One of 'announced', 'proposer', 'broadcast'. Default 'announced'.
-        prepare_quorum: Which nodes must promise before a proposer may send its value. Default 'majority'.
-        accept_quorum: Which nodes must accept a proposal for its value to be chosen. Every accept quorum must share a node with every prepare quorum, unless one of the two is marked 'unsafe'. Default 'majority'.
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default ().
+        propose_after_ms: Range of the time from a proposer's start to its first proposal.
+            Default (0, 100).
+        stagger_ms: Each proposer waits this much longer than the one before it in the list.
+            Default 0.
+        values: The value that each node proposes, in the order of `nodes`. If empty, each node
+            proposes itself and the chosen node leads. Default ().
+        backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0
+            it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
+
+    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
+    Cost: 4(n-1) messages with one proposer, and n-1 to tell all.
+    Weaknesses: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
+
+    Other Parameters:
+        round_timeout_ms: How long a proposer waits for answers from a quorum before it retries;
+            above 0. Default 100.
+        learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells
+            everyone, or to the proposer only, or to all nodes. One of 'announced', 'proposer',
+            'broadcast'. Default 'announced'.
+        prepare_quorum: Which nodes must promise before a proposer may send its value. Default
+            'majority'.
+        accept_quorum: Which nodes must accept a proposal for its value to be chosen. Every
+            accept quorum must share a node with every prepare quorum, unless one of the two is
+            marked 'unsafe'. Default 'majority'.
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of
+            'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default
+            ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -798,19 +1088,30 @@ class Paxos(Protocol):
 class MultiPaxos(Protocol):
     """Multi-Paxos: leader election by Paxos.
 
-    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
-    Cost: 2(n-1) messages and n-1 heartbeats per attempt.
-    Weaknesses: needs a majority; a node that cannot hear the leader unseats it.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.MultiPaxos(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 999, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        failure_timeout_ms: Range of the time that a node waits to hear from a leader before it runs for election. Should exceed the heartbeat interval. Default (150, 300).
-        heartbeat_interval_ms: Time between a leader's heartbeats; above 0, below the failure timeout. Default 50.
-        patience: How a node chooses its failure timeout: at random from the range each time, or as the minimum plus one rank_step_ms for each lower node. One of 'random', 'ranked'. Default 'random'.
-        rank_step_ms: The extra wait per rank if patience is ranked. Should exceed two one-way delays, so that the lowest node is not overtaken. Default 30.
+        failure_timeout_ms: Range of the time that a node waits to hear from a leader before it
+            runs for election. Should exceed the heartbeat interval. Default (150, 300).
+        heartbeat_interval_ms: Time between a leader's heartbeats; above 0, below the failure
+            timeout. Default 50.
+        patience: How a node chooses its failure timeout: at random from the range each time, or
+            as the minimum plus one rank_step_ms for each lower node. One of 'random', 'ranked'.
+            Default 'random'.
+        rank_step_ms: The extra wait per rank if patience is ranked. Should exceed two one-way
+            delays, so that the lowest node is not overtaken. Default 30.
+
+    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
+    Cost: 2(n-1) messages and n-1 heartbeats per attempt.
+    Weaknesses: needs a majority; a node that cannot hear the leader unseats it.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -831,20 +1132,31 @@ class MultiPaxos(Protocol):
 class Viewstamped(Protocol):
     """Viewstamped Replication's view change.
 
-    Needs: crash faults, never more than a minority down or recovering.
-    Cost: (n-1)(n+2) messages per view change.
-    Weaknesses: loses a timeout if the next primary is down; without durable views, a slow view-change message may undo committed operations.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Viewstamped(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        heartbeat_interval_ms: Time between an idle primary's Commits; above 0, below primary_timeout_ms. Default 50.
-        primary_timeout_ms: How long the primary may be silent before a node starts a view change. Default 200.
-        view_change_timeout_ms: How long a view change may take before a node moves on to the next view. Should exceed four one-way delays. Default 100.
-        recovery_retry_ms: How long a recovering node waits before it retries; above 0. Default 50.
-        durable_view: Whether a node writes its view to disk before announcing it, so that it never recovers into an earlier view. Default False.
+        heartbeat_interval_ms: Time between an idle primary's Commits; above 0, below
+            primary_timeout_ms. Default 50.
+        primary_timeout_ms: How long the primary may be silent before a node starts a view
+            change. Default 200.
+        view_change_timeout_ms: How long a view change may take before a node moves on to the
+            next view. Should exceed four one-way delays. Default 100.
+        recovery_retry_ms: How long a recovering node waits before it retries; above 0. Default
+            50.
+        durable_view: Whether a node writes its view to disk before announcing it, so that it
+            never recovers into an earlier view. Default False.
+
+    Needs: crash faults, never more than a minority down or recovering.
+    Cost: (n-1)(n+2) messages per view change.
+    Weaknesses: loses a timeout if the next primary is down; without durable views, a slow view-change message may undo committed operations.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -866,48 +1178,111 @@ class Viewstamped(Protocol):
 class RaftLog(Protocol):
     """Raft with its log, membership changes and snapshots.
 
-    Needs: crash faults, durable votes and entries; timing matters only for liveness.
-    Cost: 2(n-1) messages per attempt, and 2(n-1) per entry.
-    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.RaftLog(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 64, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        election_timeout_ms: Range of the election timeout, including both ends, or a distribution with a min_ms. Should exceed the heartbeat interval. Default (150, 300).
+        election_timeout_ms: Range of the election timeout, including both ends, or a
+            distribution with a min_ms. Should exceed the heartbeat interval. Default (150,
+            300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). With 'last_contact', a follower checks only at such intervals whether the leader has been silent for the minimum (hashicorp/raft). It can also be a TimeoutPolicy of your own. One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term', 'last_contact'. Default 'redrawn'.
+        pre_vote: Whether a node asks who would vote for it before it raises its term. A node
+            that still hears from a leader says no (thesis, 9.6). Default False.
+        check_quorum: A leader steps down when no quorum has answered its heartbeats for a
+            quorum timeout (6.2). Default False.
+        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node
+            below the target priority neither runs for election nor gets votes. The target falls
+            while there is no leader. A node with priority 0 never runs. Default ().
+
+    Needs: crash faults, durable votes and entries; timing matters only for liveness.
+    Cost: 2(n-1) messages per attempt, and 2(n-1) per entry.
+    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
+
+    Other Parameters:
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the
+            paper), once per start, at each tick past the minimum, as a whole number of ticks,
+            each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once
+            per term (etcd). With 'last_contact', a follower checks only at such intervals
+            whether the leader has been silent for the minimum (hashicorp/raft). It can also be
+            a TimeoutPolicy of your own. One of 'redrawn', 'drawn_once', 'redrawn_each_tick',
+            'quantised', 'rounded', 'quantised_per_term', 'last_contact'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
-        candidate_timeout_ms: The timeout of a node that runs for election, or a list with a range or a distribution for each attempt, whose last entry repeats. If empty, election_timeout_ms is used. Default ().
-        retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
-        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the order of `nodes`. By default, all logs are empty. Default ().
-        terms: Each node's initial term, in the order of `nodes`. It must be at least the last term in the node's log. The default is the highest term in any log. Default ().
-        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's guarantees do not hold for them. Default False.
-        pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
-        check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
-        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
-        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
-        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
-        reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
-        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
-        priorities: Each node's priority, in the order of `nodes`; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
+        candidate_timeout_ms: The timeout of a node that runs for election, or a list with a
+            range or a distribution for each attempt, whose last entry repeats. If empty,
+            election_timeout_ms is used. Default ().
+        retry_interval_ms: How often a candidate resends its request to nodes that have not
+            answered. With 0, it never does. Default 0.
+        logs: Each node's initial log as the terms of its entries, such as [1, 1, 2], in the
+            order of `nodes`. By default, all logs are empty. Default ().
+        terms: Each node's initial term, in the order of `nodes`. It must be at least the last
+            term in the node's log. The default is the highest term in any log. Default ().
+        allow_impossible: Also accept logs and terms that no run of Raft can produce. Raft's
+            guarantees do not hold for them. Default False.
+        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how
+            long a handover may take. With 0, the minimum of election_timeout_ms is used.
+            Default 0.
+        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of
+            election_timeout_ms after it last heard from the leader (4.2.3). Default False.
+        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather
+            than elapsed time, to decide how long to withhold votes and PreVotes. It withholds
+            them only while it knows a leader, as in etcd. Default False.
+        reads: How a leader answers the command Read: after a confirming round of heartbeats,
+            under a lease (votes are then withheld as with leader_stickiness), or unchecked. One
+            of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
+        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to
+            999999. Leases are shortened accordingly. Default 0.
         witnesses: Nodes that vote but never run for election. Default ().
-        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
-        backoff_limit_ms: After each failed election, a node doubles the maximum of its election timeout, up to this limit. With 0, the timeout never grows. Default 0.
-        priority_takeover: A leader hands over to a follower that has a higher priority and has caught up. Default False.
-        failure_detector: Every process tells all others at each heartbeat interval that it is alive, even while it writes. They count this like a heartbeat or an answer to one. Default False.
-        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer them while they write, as in hashicorp/raft. Default True.
-        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for others. If not, it asks first, but handles the answers only after the write. Default True.
-        election_timer_waits_for_disk: Whether the election timer starts only after the node has written its vote or its new entries. Default False.
-        voters: The initial voters. By default, these are all nodes except the non_voters. A node in neither list waits until it is added. Default ().
-        non_voters: The initial learners, which receive the log but do not count towards a quorum. Default ().
+        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the
+            quorum is marked 'unsafe'. Default 'majority'.
+        backoff_limit_ms: After each failed election, a node doubles the maximum of its election
+            timeout, up to this limit. With 0, the timeout never grows. Default 0.
+        priority_takeover: A leader hands over to a follower that has a higher priority and has
+            caught up. Default False.
+        failure_detector: Every process tells all others at each heartbeat interval that it is
+            alive, even while it writes. They count this like a heartbeat or an answer to one.
+            Default False.
+        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not,
+            nodes send and answer them while they write, as in hashicorp/raft. Default True.
+        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for
+            others. If not, it asks first, but handles the answers only after the write. Default
+            True.
+        election_timer_waits_for_disk: Whether the election timer starts only after the node has
+            written its vote or its new entries. Default False.
+        voters: The initial voters. By default, these are all nodes except the non_voters. A
+            node in neither list waits until it is added. Default ().
+        non_voters: The initial learners, which receive the log but do not count towards a
+            quorum. Default ().
         max_entries: The maximum number of entries in one message; at least 1. Default 64.
-        snapshot_threshold: A node takes a snapshot when it has applied this many entries since the last one. With 0, it only does so on the command TakeSnapshot. Default 0.
-        successor_backoff_ms: How long the second successor of a resigning leader waits before it runs for election. The wait doubles for each further successor. Default 20.
-        version: The version of the node's software, which its PreVote requests carry; 0 for none. Default 0.
-        accepted_versions: A node refuses the PreVote of a node with any other version. If empty, it accepts all versions. Default ().
-        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check', 'commit_old_terms', 'no_noop', 'read_before_noop', 'no_consistency_check', 'truncate_on_stale_append', 'commit_beyond_new_entries', 'stale_append_reply_counted', 'match_from_log_length', 'entries_not_persisted', 'change_before_noop', 'overlapping_changes', 'no_joint_consensus', 'configuration_on_apply', 'configuration_not_rolled_back', 'learner_counted', 'no_catch_up', 'removed_leader_stays', 'removed_member_not_told', 'snapshot_forgets_members', 'install_ignores_members', 'stale_snapshot_installed', 'lost_disk_votes', 'transfer_without_catch_up', 'rejected_heartbeat_ignored'. Default ().
+        snapshot_threshold: A node takes a snapshot when it has applied this many entries since
+            the last one. With 0, it only does so on the command TakeSnapshot. Default 0.
+        successor_backoff_ms: How long the second successor of a resigning leader waits before
+            it runs for election. The wait doubles for each further successor. Default 20.
+        version: The version of the node's software, which its PreVote requests carry; 0 for
+            none. Default 0.
+        accepted_versions: A node refuses the PreVote of a node with any other version. If
+            empty, it accepts all versions. Default ().
+        mutations: Names of the bugs to inject; see docs/teaching/museum.md. Of 'double_vote',
+            'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader',
+            'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check',
+            'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted',
+            'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term',
+            'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check',
+            'commit_old_terms', 'no_noop', 'read_before_noop', 'no_consistency_check',
+            'truncate_on_stale_append', 'commit_beyond_new_entries',
+            'stale_append_reply_counted', 'match_from_log_length', 'entries_not_persisted',
+            'change_before_noop', 'overlapping_changes', 'no_joint_consensus',
+            'configuration_on_apply', 'configuration_not_rolled_back', 'learner_counted',
+            'no_catch_up', 'removed_leader_stays', 'removed_member_not_told',
+            'snapshot_forgets_members', 'install_ignores_members', 'stale_snapshot_installed',
+            'lost_disk_votes', 'transfer_without_catch_up', 'rejected_heartbeat_ignored'.
+            Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -957,27 +1332,47 @@ class RaftLog(Protocol):
 class HeartbeatElection(Protocol):
     """Heartbeat election.
 
-    Needs: bounded delay, few losses within the detector's timeout, no partitions; nfd_s: synchronised clocks.
-    Cost: n(n-1) heartbeats in each interval; no message for an election.
-    Weaknesses: two leaders in a partition and after every false alarm; no epoch to use as a fencing token.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.HeartbeatElection(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        detector: The failure detector: a fixed timeout, Chen, Toueg and Aguilera's NFD-S (needs synchronised clocks) or NFD-E, or phi accrual. One of 'fixed', 'nfd_s', 'nfd_e', 'phi'. Default 'fixed'.
+        detector: The failure detector: a fixed timeout, Chen, Toueg and Aguilera's NFD-S (needs
+            synchronised clocks) or NFD-E, or phi accrual. One of 'fixed', 'nfd_s', 'nfd_e',
+            'phi'. Default 'fixed'.
         heartbeat_interval_ms: Time between a node's heartbeats (eta); above 0. Default 50.
-        timeout_ms: For 'fixed': how long a peer may be silent before it is suspected. Should exceed the heartbeat interval plus the variation in delay. Default 200.
-        freshness_shift_ms: For 'nfd_s': how long after it is sent a heartbeat is due (delta). Should exceed the usual delay. Default 150.
-        freshness_margin_ms: For 'nfd_e': how long after its expected arrival a heartbeat is due (alpha). Default 150.
-        arrival_window: For 'nfd_e': how many past arrivals are used to predict the next; 1 to 100000. Default 32.
-        phi_threshold: For 'phi': the suspicion level at which a peer is suspected; above 0, at most 1000000. Default 8.
-        phi_window: For 'phi': how many gaps between arrivals are kept; 2 to 100000. Default 200.
-        phi_min_deviation_ms: For 'phi': a lower bound on the standard deviation of the gaps; above 0. Default 10.
-        phi_acceptable_pause_ms: For 'phi': time added to the mean gap to tolerate ordinary pauses. Default 0.
+        timeout_ms: For 'fixed': how long a peer may be silent before it is suspected. Should
+            exceed the heartbeat interval plus the variation in delay. Default 200.
+        freshness_shift_ms: For 'nfd_s': how long after it is sent a heartbeat is due (delta).
+            Should exceed the usual delay. Default 150.
+        freshness_margin_ms: For 'nfd_e': how long after its expected arrival a heartbeat is due
+            (alpha). Default 150.
+
+    Needs: bounded delay, few losses within the detector's timeout, no partitions; nfd_s: synchronised clocks.
+    Cost: n(n-1) heartbeats in each interval; no message for an election.
+    Weaknesses: two leaders in a partition and after every false alarm; no epoch to use as a fencing token.
+
+    Other Parameters:
+        arrival_window: For 'nfd_e': how many past arrivals are used to predict the next; 1 to
+            100000. Default 32.
+        phi_threshold: For 'phi': the suspicion level at which a peer is suspected; above 0, at
+            most 1000000. Default 8.
+        phi_window: For 'phi': how many gaps between arrivals are kept; 2 to 100000. Default
+            200.
+        phi_min_deviation_ms: For 'phi': a lower bound on the standard deviation of the gaps;
+            above 0. Default 10.
+        phi_acceptable_pause_ms: For 'phi': time added to the mean gap to tolerate ordinary
+            pauses. Default 0.
         prefers: Which of the trusted nodes leads. One of 'lowest', 'highest'. Default 'lowest'.
-        partition_handling: What a node does if it trusts at most half of all nodes, including itself. It either carries on, or has no leader until it trusts more. One of 'ignore', 'pause_minority'. Default 'ignore'.
+        partition_handling: What a node does if it trusts at most half of all nodes, including
+            itself. It either carries on, or has no leader until it trusts more. One of
+            'ignore', 'pause_minority'. Default 'ignore'.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -1006,22 +1401,35 @@ class HeartbeatElection(Protocol):
 class Swim(Protocol):
     """SWIM membership, lowest member leads.
 
-    Needs: crash faults; most probes answered in time; durable incarnations.
-    Cost: 2 messages per node and period, regardless of n; no message for an election.
-    Weaknesses: views differ for a while; two leaders in a partition; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Swim(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        period_ms: The protocol period, in which each node probes one other node. Should exceed ping_timeout_ms plus four one-way delays. Default 200.
-        ping_timeout_ms: How long a node waits for an ACK before it asks proxies. Should exceed two one-way delays. Default 50.
+        period_ms: The protocol period, in which each node probes one other node. Should exceed
+            ping_timeout_ms plus four one-way delays. Default 200.
+        ping_timeout_ms: How long a node waits for an ACK before it asks proxies. Should exceed
+            two one-way delays. Default 50.
         proxies: How many proxies are asked to ping a silent node (k); may be 0. Default 3.
-        suspicion_timeout_ms: How long a suspect has to refute the suspicion before it is declared dead. 0 turns the suspicion mechanism off. Default 600.
-        retransmissions: The factor lambda; at least 1. Each update is sent lambda * ceil(log2(n + 1)) times. Default 3.
+        suspicion_timeout_ms: How long a suspect has to refute the suspicion before it is
+            declared dead. 0 turns the suspicion mechanism off. Default 600.
+        retransmissions: The factor lambda; at least 1. Each update is sent lambda * ceil(log2(n
+            + 1)) times. Default 3.
+
+    Needs: crash faults; most probes answered in time; durable incarnations.
+    Cost: 2 messages per node and period, regardless of n; no message for an election.
+    Weaknesses: views differ for a while; two leaders in a partition; no epoch.
+
+    Other Parameters:
         updates_per_message: How many updates a message can carry; 1 to 1000. Default 6.
-        round_robin: Whether a node probes each target once per round, in random order (section 4.3). If False, it draws each target independently (3.1). Default True.
+        round_robin: Whether a node probes each target once per round, in random order (section
+            4.3). If False, it draws each target independently (3.1). Default True.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -1045,18 +1453,27 @@ class Swim(Protocol):
 class Omega(Protocol):
     """Omega, communication-efficient.
 
-    Needs: one live node whose messages become timely, fair lossy links, durable counts.
-    Cost: n-1 ALIVE per interval once stable, all from the leader.
-    Weaknesses: two leaders in a partition and while it settles; no epoch.
+    >>> import electionlab as el
+    >>> cluster = el.Cluster(el.Omega(nodes=5), seed=7)
+    >>> leader = cluster.run_until_leader()
+    >>> event = cluster.crash(leader.node)
+    >>> successor = cluster.run_until_new_leader()
 
     Args:
         nodes: The number of members, from 1 to 1000, or their labels,
             such as [7, 12, 3] or ["alice", "bob"], or a networkx graph. Labels rank in
             sorted order. The list gives the order of a ring, and of the entries in options
             that have one entry per node.
-        heartbeat_interval_ms: Time between a leader's ALIVE messages (eta); above 0. Default 50.
-        timeout_ms: The initial timeout for a peer. Should exceed the heartbeat interval, ideally by more than the variation in delay. Default 150.
-        timeout_increment_ms: How much a timeout grows each time it expires; above 0. Default 10.
+        heartbeat_interval_ms: Time between a leader's ALIVE messages (eta); above 0. Default
+            50.
+        timeout_ms: The initial timeout for a peer. Should exceed the heartbeat interval,
+            ideally by more than the variation in delay. Default 150.
+        timeout_increment_ms: How much a timeout grows each time it expires; above 0. Default
+            10.
+
+    Needs: one live node whose messages become timely, fair lossy links, durable counts.
+    Cost: n-1 ALIVE per interval once stable, all from the leader.
+    Weaknesses: two leaders in a partition and while it settles; no epoch.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import inspect
 import json
 import os
+import pydoc
 import random
 import subprocess
 import sys
@@ -110,6 +112,14 @@ def test_rings_of_ids_take_an_order_and_initiators(protocol: Any) -> None:
     ]:
         with pytest.raises(ValueError, match=said):
             protocol(4, **options)
+
+
+@pytest.mark.parametrize("cls", [el.Raft, el.RaftLog])
+def test_help_shows_an_example_then_the_main_options_then_the_others(cls: type) -> None:
+    text = pydoc.plain(pydoc.render_doc(cls))
+    parts = [">>> ", "election_timeout_ms", "pre_vote", "priorities", "timeout_policy", "tick_ms"]
+    assert sorted(parts, key=text.index) == parts
+    assert "tick_ms" in inspect.signature(cls).parameters  # for completion in an editor
 
 
 def test_catalogue_describes_every_protocol() -> None:
