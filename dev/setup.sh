@@ -378,7 +378,7 @@ setup_package() {
         return
     fi
     say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
-    pip_install --no-build-isolation "$@" ".[plot,sweep]"
+    pip_install --no-build-isolation "$@" .
     printf '%s\n' "$sum" >"$stamp"
 }
 

@@ -37,7 +37,7 @@ RUNTIME = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.
 #: The packages that JupyterLite's kernel loads when it starts.
 KERNEL = ("micropip", "ipython", "jedi", "comm")
 #: The extras whose libraries electionlab imports inside functions, where Pyodide does not look.
-EXTRAS = ("plot", "sweep", "notebook")
+EXTRAS = ("sweep", "notebook")
 #: The requirements that JupyterLite itself replaces.
 BUILT_IN = ("jupyterlab", "jupyterlab-widgets", "widgetsnbextension")
 #: For these, PyPI has no wheel for Pyodide. They are only in Pyodide's full release.

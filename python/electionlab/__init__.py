@@ -7,16 +7,21 @@
 >>> cluster.run_until_leader().epoch
 2
 
-The package itself exports the protocols, `Cluster` and its settings, and the functions `sweep`,
-`check`, `compare`, `audit`, `advise`, `conform` and `test_raft`. All other names are in submodules:
-
-- `actions`: faults and other actions to schedule; `delays`: distributions of delays
-- `scenarios`: runs that are described as text
-- `protocols`: the catalog; `types`: what methods return or raise
-- `sweeps`, `experiments`, `checker`, `studies`: the settings and results of measurements and checks
-- `plot`: figures
-- `client`: a leader among the copies of your service, through etcd or ZooKeeper
-- `classroom`, `exercises`, `museum`: material for teaching
+Script
+    `Cluster` drives a run of a protocol such as `Raft`, `Trace` is its record, and `check` tries
+    every order of events. Submodules: `actions` (faults to schedule), `delays` (distributions),
+    `scenarios` (runs as text), `protocols` (the catalog), `checker`.
+Teach
+    `playground` opens a cluster to click on. Submodules: `classroom`, `exercises`, `museum`.
+Sweep
+    `sweep` measures many elections, and `compare` measures all protocols under the same faults.
+    Submodules: `sweeps`, `experiments`, `studies`, `plot`.
+For engineers
+    `audit` explains a real cluster's leader changes, `advise` weighs its timeouts, `test_raft`
+    tries to break your own Raft, and `conform` judges a trace. The submodule `client` elects a
+    leader among the copies of your service, through etcd or ZooKeeper.
+Shared
+    `types` has what methods return or raise.
 
 A module is imported when one of its names is first used.
 """
@@ -30,7 +35,15 @@ from electionlab._util.attributes import suggest_names
 __getattr__, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
 # Leave the submodules out of `__all__`. Otherwise `from electionlab import *` would import `plot`,
-# which fails if the optional Matplotlib is not installed.
+# which fails in a browser without Matplotlib.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
 suggest_names(__name__)
+
+
+def _importable_names() -> list[str]:
+    # `help` reads every listed name, so `plot` is listed only if it can be imported.
+    return [name for name in _names if name != "plot" or importlib.util.find_spec("matplotlib")]
+
+
+__dir__ = _importable_names

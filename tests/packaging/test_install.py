@@ -160,6 +160,16 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return site
 
 
+@pytest.fixture(scope="module")
+def like_a_browser(small: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The same without Matplotlib and pandas, which are optional in a browser."""
+    site = tmp_path_factory.mktemp("browser")
+    for top in small.iterdir():
+        if not top.name.startswith(("matplotlib", "pandas")):
+            (site / top.name).symlink_to(top)
+    return site
+
+
 def test_an_installation_without_extras_is_small(small: Path) -> None:
     sizes = {
         top.name: sum(
@@ -171,10 +181,10 @@ def test_an_installation_without_extras_is_small(small: Path) -> None:
         for top in small.iterdir()
     }
     assert sizes["electionlab"] > 1e6
-    assert sum(sizes.values()) <= 120e6, sizes
+    assert sum(sizes.values()) <= 220e6, sizes
 
 
-def test_a_minimal_installation_simulates_and_names_missing_extras(small: Path) -> None:
+def test_a_minimal_installation_simulates_and_names_missing_libraries(like_a_browser: Path) -> None:
     said = run(
         """
 import json
@@ -201,17 +211,19 @@ for what, call in {
 print(json.dumps(said))
 """,
         "-S",
-        PYTHONPATH=str(small),
+        PYTHONPATH=str(like_a_browser),
     )
     assert said.pop("lines") > 50
     assert len(said.pop("trace")) > 8
     assert said == {
-        name: f'this needs {name}: pip install "electionlab[{EXTRAS[name]}]"'
-        for name in ("matplotlib", "pandas", "scipy", "pyarrow")
+        "matplotlib": "this needs matplotlib: pip install matplotlib",
+        "pandas": "this needs pandas: pip install pandas",
+        "scipy": 'this needs scipy: pip install "electionlab[sweep]"',
+        "pyarrow": 'this needs pyarrow: pip install "electionlab[parquet]"',
     }
 
 
-def test_every_module_imports_or_names_the_extra(small: Path) -> None:
+def test_every_module_imports_or_names_the_missing_library(like_a_browser: Path) -> None:
     errors = run(
         """
 import importlib, json, pkgutil
@@ -227,11 +239,11 @@ for info in pkgutil.walk_packages(el.__path__, "electionlab."):
 print(json.dumps(errors))
 """,
         "-S",
-        PYTHONPATH=str(small),
+        PYTHONPATH=str(like_a_browser),
     )
     assert "electionlab.plot" in errors
     for module, (library, message) in errors.items():
-        assert message.endswith(f'pip install "electionlab[{EXTRAS[library]}]"'), module
+        assert message.startswith(f"this needs {library}: pip install "), module
 
 
 def test_a_function_requires_each_optional_library_that_it_imports() -> None:
@@ -245,17 +257,37 @@ def test_a_function_requires_each_optional_library_that_it_imports() -> None:
                     assert f'require("{library}")' in code, f"{path}:{function.lineno}"
 
 
-def test_a_minimal_installation_runs_the_first_readme_example(small: Path, tmp_path: Path) -> None:
+def test_an_installation_without_extras_runs_all_code_of_the_readme(
+    small: Path, tmp_path: Path
+) -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
+    code, output = (
+        "".join(re.findall(rf"```{kind}\n(.*?)```", readme, re.S)) for kind in ("python", "text")
+    )
     command = [sys.executable, "-S", "-c", code]
-    env = {"PYTHONPATH": str(small)}
+    env = {"PYTHONPATH": str(small), "MPLBACKEND": "agg"}
     assert subprocess.check_output(command, text=True, cwd=tmp_path, env=env) == output
+    assert (tmp_path / "timeouts.png").exists()
 
 
-def test_the_extra_notebook_has_the_libraries_of_the_readme_examples() -> None:
-    (own,) = (r for r in map(Requirement, PROJECT["optional-dependencies"]["notebook"]) if r.extras)
-    assert {EXTRAS[library] for library in ("matplotlib", "pandas", "scipy")} <= own.extras
+@pytest.mark.parametrize("installation", ["small", "like_a_browser"])
+def test_help_needs_no_extra(installation: str, request: pytest.FixtureRequest) -> None:
+    code = "import json, pydoc, electionlab; print(json.dumps(pydoc.render_doc(electionlab)))"
+    assert "run_until_leader" in run(
+        code, "-S", PYTHONPATH=str(request.getfixturevalue(installation))
+    )
+
+
+def test_the_extra_notebook_brings_matplotlib_and_pandas_into_a_browser() -> None:
+    def in_a_browser(requirements: list[str]) -> set[str]:
+        return {
+            each.name
+            for each in map(Requirement, requirements)
+            if not each.marker or each.marker.evaluate({"sys_platform": "emscripten"})
+        }
+
+    assert not {"matplotlib", "pandas"} & in_a_browser(PROJECT["dependencies"])
+    assert {"matplotlib", "pandas"} <= in_a_browser(PROJECT["optional-dependencies"]["notebook"])
 
 
 def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
@@ -277,23 +309,24 @@ def test_a_minimal_installation_runs_the_demo_and_its_next_steps(
         assert "Traceback" not in done.stderr, step
 
 
-def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
+def test_the_command_line_names_a_missing_library_in_one_line(like_a_browser: Path) -> None:
     command = ["run", "raft", "--until", "300ms", "--plot", "picture.png"]
     result = subprocess.run(
         [sys.executable, "-S", "-m", "electionlab", *command],
         capture_output=True,
         text=True,
         check=False,
-        env={"PYTHONPATH": str(small)},
+        env={"PYTHONPATH": str(like_a_browser)},
     )
     assert result.returncode == 2
-    assert result.stderr == 'error: this needs matplotlib: pip install "electionlab[plot]"\n'
+    assert result.stderr == "error: this needs matplotlib: pip install matplotlib\n"
 
 
 def test_each_extra_installs_its_libraries() -> None:
     extras = PROJECT["optional-dependencies"]
     for library, extra in EXTRAS.items():
-        assert library in {Requirement(text).name for text in extras[extra]}, library
+        requirements = extras[extra] if extra else PROJECT["dependencies"]
+        assert library in {Requirement(text).name for text in requirements}, library
 
 
 # --- threads --------------------------------------------------------------------------------------

@@ -180,9 +180,10 @@ def suggest_names(module: str, **elsewhere: str) -> None:
     this = sys.modules[module]
     # A module that imports its names on first use has a hook already.
     load = vars(this).get("__getattr__")
+    lazy_names = frozenset(dir(this))
 
     def __getattr__(name: str) -> Any:
-        if load is not None and name in dir(this):
+        if load is not None and name in lazy_names:
             return load(name)
         # ``from package import module`` asks for the attribute before it imports the module.
         if name.startswith("_") or _is_submodule(module, name):

@@ -1,4 +1,4 @@
-"""Checks that optional libraries are installed, such as those of ``electionlab[plot]``."""
+"""Checks that optional libraries are installed, such as those of ``electionlab[sweep]``."""
 
 import functools
 import importlib
@@ -9,13 +9,14 @@ from electionlab._util import system
 
 T = TypeVar("T")
 
-#: For each optional library, the name of the extra in pyproject.toml that installs it.
+#: For each optional library, the name of the extra in pyproject.toml that installs it. Those
+#: without an extra come with the package, except in a browser.
 EXTRAS = {
     "anywidget": "notebook",
     "ipywidgets": "notebook",
     "kazoo": "real",
-    "matplotlib": "plot",
-    "pandas": "sweep",
+    "matplotlib": None,
+    "pandas": None,
     "pyarrow": "parquet",
     "scipy": "sweep",
     "tomli": "sweep",
@@ -26,7 +27,7 @@ def require(library: str) -> None:
     """Checks that an optional library can be imported. Call it before the import statement.
 
     Raises:
-        ModuleNotFoundError: The library is not installed. The message names its extra.
+        ModuleNotFoundError: The library is not installed. The message says how to get it.
     """
     try:
         importlib.import_module(library)
@@ -39,9 +40,11 @@ def require(library: str) -> None:
                 f"this needs {library}: run `import {library}` in a cell, and if this site does "
                 "not have it, install electionlab on your computer"
             )
-        else:
+        elif extra := EXTRAS[library]:
             # Only double quotes work in every shell.
-            message = f'this needs {library}: pip install "electionlab[{EXTRAS[library]}]"'
+            message = f'this needs {library}: pip install "electionlab[{extra}]"'
+        else:
+            message = f"this needs {library}: pip install {library}"
         raise ModuleNotFoundError(message, name=library) from None
 
 
