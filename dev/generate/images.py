@@ -52,7 +52,7 @@ def example(page: str, containing: str) -> dict[str, Any]:
 
 
 def readme() -> None:
-    keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot())
+    keep("election", example("../README.md", "el.Cluster(")["cluster"].trace.plot(zoom=True))
     keep("timeouts", example("../README.md", "timeouts.png")["ax"])
 
 
