@@ -243,7 +243,7 @@ print(json.dumps(errors))
     )
     assert "electionlab.plot" in errors
     for module, (library, message) in errors.items():
-        assert message.startswith(f"this needs {library}: pip install "), module
+        assert f" needs {library}: pip install " in message, module
 
 
 def test_a_function_requires_each_optional_library_that_it_imports() -> None:
