@@ -33,11 +33,11 @@ MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 #: A logarithmic scale with a place for 0 gives the gap above 0 this share of a decade.
 ZERO_GAP = 0.5
 # The ticks in each decade of a logarithmic axis, from the finest choice to the coarsest.
-_STEPS = ((1, 1.5, 2, 3, 5, 7), (1, 2, 5), (1, 3))
+_LOG_TICKS = ((1, 1.5, 2, 3, 5, 7), (1, 2, 5), (1, 3))
 # Axes that are narrower than this many inches are taken to fill one column of a paper.
 _COLUMN_IN = 3.5
 # A caption shrinks down to this font size, so that it fits into one line.
-_SMALLEST = 6.0
+_SMALLEST_CAPTION_FONT = 6.0
 
 
 def inches(ax: Axes) -> tuple[float, float]:
@@ -56,19 +56,19 @@ def is_log(scale: Scale | None, values: npt.ArrayLike) -> bool:
     """Whether a scale is logarithmic. By default it is if the values span a factor of 10."""
     if scale is not None:
         return scale == "log"
-    known = _finite(values)
+    known = _finite_values(values)
     positive = known[known > 0]
     return bool(positive.size and known.min() >= 0 and positive.max() >= 10 * positive.min())
 
 
-def _finite(values: npt.ArrayLike) -> npt.NDArray[np.float64]:
+def _finite_values(values: npt.ArrayLike) -> npt.NDArray[np.float64]:
     every = np.asarray(values, dtype=np.float64)
     return every[np.isfinite(every)]
 
 
 def linear_below(values: npt.ArrayLike) -> float | None:
     """Returns where a logarithmic scale must turn linear to show 0, or None if it need not."""
-    known = _finite(values)
+    known = _finite_values(values)
     if (known > 0).all():
         return None
     others = np.abs(known[known != 0])
@@ -88,12 +88,12 @@ def set_log_scale(ax: Axes, which: Literal["x", "y"], values: npt.ArrayLike) -> 
 
 def set_log_ticks(axis: Axis, values: npt.ArrayLike) -> None:
     """Labels a logarithmic axis with plain numbers. Short axes get more than one per decade."""
-    known, threshold = _finite(values), linear_below(values)
+    known, threshold = _finite_values(values), linear_below(values)
     positive = known[known > 0]
     decades = math.log10(positive.max() / positive.min()) if positive.size else 0.0
     width, height = inches(axis.axes)
     labels = width / 0.6 if axis is axis.axes.xaxis else height / 0.3
-    fitting = (steps for steps in _STEPS if len(steps) * decades <= min(labels, 9))
+    fitting = (steps for steps in _LOG_TICKS if len(steps) * decades <= min(labels, 9))
     steps = next(fitting, (1,))
     axis.set_major_locator(
         LogLocator(subs=list(steps))
@@ -148,7 +148,7 @@ def amount(value: float, unit: str) -> str:
 
 def counted(number: int, noun: str) -> str:
     """Returns "1 point" or "2 points"."""
-    return f"{number:,} {noun}" + "s" * (number != 1)
+    return f"1 {noun}" if number == 1 else f"{number:,} {noun}s"
 
 
 def headline(
@@ -172,13 +172,15 @@ def headline(
     if bounds:
         least = float(np.min(bounds))
         beyond = "unknown" if math.isnan(least) else f"> {amount(least, unit)}"
-        beyond += f" for {len(bounds):,} of {counted(total, noun)}" * (total > 1)
+        if total > 1:
+            beyond += f" for {len(bounds):,} of {counted(total, noun)}"
     if not values:
         return f"The {what} is {beyond}"
     low, high = style.digits(min(values)), style.digits(max(values))
     known = f"is {low}" if low == high else f"ranges from {low} to {high}"
     gap = "\n" if len(what + known + unit) > 62 else " "
-    return f"The {what}{gap}{known} {unit}".strip() + f",\nbut is {beyond}" * bool(bounds)
+    title = f"The {what}{gap}{known} {unit}".strip()
+    return f"{title},\nbut is {beyond}" if bounds else title
 
 
 def is_narrow(ax: Axes) -> bool:
@@ -195,10 +197,14 @@ def write_heading(ax: Axes, finding: str, caption: str | None, title: str | None
     if title == "":
         style.remove_title(ax)
     elif title is None and caption and is_narrow(ax):
-        style.write_title(ax, textwrap.fill(style.escaped(caption), letters), small=_SMALLEST)
+        style.write_title(
+            ax, textwrap.fill(style.escaped(caption), letters), small=_SMALLEST_CAPTION_FONT
+        )
     elif title is None and sizes.current() is sizes.FORMATS["paper"]:
         fitting = style.FONT_SIZE * letters / (len(caption or "") + 1)
-        style.write_title(ax, caption or "", small=min(max(fitting, _SMALLEST), style.FONT_SIZE))
+        style.write_title(
+            ax, caption or "", small=min(max(fitting, _SMALLEST_CAPTION_FONT), style.FONT_SIZE)
+        )
     else:
         if caption and len(caption) > letters:
             caption = caption.replace("; ", ";\n", 1)

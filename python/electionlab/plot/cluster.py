@@ -24,15 +24,15 @@ from electionlab.plot.sizes import Size
 from electionlab.plot.titles import capitalized, who_leads
 from electionlab.traces.timeline import describe_cut
 
-_MAX_MESSAGES, _MAX_LABELLED = 400, 30
+_MAX_MESSAGES, _MAX_LABELLED_MESSAGES = 400, 30
 # Cut links are marked with crosses only if at most this many links are cut.
-_MAX_CROSSED = 60
+_MAX_CROSSED_LINKS = 60
 _CORNERS = ((0, 1), (1, 1), (0, 0), (1, 0))
-_VOTE = "#4D4D4D"
+_VOTE_COLOUR = "#4D4D4D"
 # Scale factors for the area of each marker shape, so that all shapes look equally large.
-_AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}
+_MARKER_AREA_FACTORS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}
 # The width of the drawing in inches, and in the units of the nodes' positions.
-_WIDTH_IN, _WIDTH = 5.2, 3.0
+_WIDTH_IN, _WIDTH_UNITS = 5.2, 3.0
 # A label goes inside its node only if it fits there in a font of at least this many points.
 _SMALLEST_FONT = 6.5
 
@@ -73,16 +73,16 @@ def plot_cluster(
 
 def drawing_inches(node_map: NodeMap) -> tuple[float, float]:
     """Returns the width and height of the axes on which `draw_scene` draws these nodes best."""
-    return _WIDTH_IN, _WIDTH_IN * 2 * _half_height(node_map) / _WIDTH
+    return _WIDTH_IN, _WIDTH_IN * 2 * _half_height(node_map) / _WIDTH_UNITS
 
 
 def draw_scene(ax: Axes, scene: Scene) -> list[Entry]:
     """Draws a scene with its title, and returns the entries for its legend."""
     half = _half_height(scene.node_map)
-    ax.set(xlim=(-_WIDTH / 2, _WIDTH / 2), ylim=(-half, half), aspect="equal")
+    ax.set(xlim=(-_WIDTH_UNITS / 2, _WIDTH_UNITS / 2), ylim=(-half, half), aspect="equal")
     ax.set_axis_off()
     # The number of typographic points in one unit of the nodes' positions.
-    scale = min(ax.bbox.width / _WIDTH, ax.bbox.height / (2 * half)) / ax.figure.dpi * 72.0
+    scale = min(ax.bbox.width / _WIDTH_UNITS, ax.bbox.height / (2 * half)) / ax.figure.dpi * 72.0
     largest = 30 * sizes.current().height_share
     diameter = float(np.clip(scene.node_map.node_diameter() * scale, 4, largest))
     gap = 0.62 * diameter / scale
@@ -90,7 +90,7 @@ def draw_scene(ax: Axes, scene: Scene) -> list[Entry]:
     entries += _draw_messages(ax, scene, gap, diameter)
     entries += _draw_links(ax, scene, gap)
     entries += _draw_votes(ax, scene, diameter)
-    style.write_title(ax, _title(scene), scene.caption)
+    style.write_title(ax, _state_title(scene), scene.caption)
     return entries
 
 
@@ -104,7 +104,7 @@ def _write_below(ax: Axes, line: int, text: str, gid: str | None = None) -> None
     style.write(ax, 0, y, text, ha="center", va="top", color=style.VERMILLION, gid=gid)
 
 
-def _title(scene: Scene) -> str:
+def _state_title(scene: Scene) -> str:
     states = list(zip(scene.node_map.labels, scene.nodes, strict=True))
     leaders = [label for label, node in states if node.role == "leader"]
     state = ("split brain: " if len(leaders) > 1 else "") + who_leads(leaders)
@@ -133,7 +133,9 @@ def _draw_links(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
         colour, width = (style.LINK, 1.3) if strong else (style.LIGHT, 0.7)
         ax.add_collection(LineCollection(lines, colors=colour, linewidths=width, zorder=0, gid=gid))
     if node_map.topology.directed and links:
-        tails, tips = zip(*(_shortened(start, end, gap) for start, end in links), strict=True)
+        tails, tips = zip(
+            *(_line_between_nodes(start, end, gap) for start, end in links), strict=True
+        )
         style.ArrowHeads(
             ax,
             np.array(tails),
@@ -166,11 +168,11 @@ def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
         linestyles=[(0, (2, 3))],
         linewidths=1.0,
         zorder=1,
-        alpha=0.8 if len(lines) <= _MAX_CROSSED else 0.3,
+        alpha=0.8 if len(lines) <= _MAX_CROSSED_LINKS else 0.3,
         gid="cut-links",
     )
     ax.add_collection(dashed)
-    if 0 < len(lines) <= _MAX_CROSSED:
+    if 0 < len(lines) <= _MAX_CROSSED_LINKS:
         x, y = zip(*crosses, strict=True)
         ax.scatter(
             x,
@@ -189,7 +191,9 @@ def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
 # --- nodes ----------------------------------------------------------------------------------------
 
 
-def _words(scene: Scene, node: NodeState, names: Sequence[str], diameter: float) -> list[str]:
+def _node_text_lines(
+    scene: Scene, node: NodeState, names: Sequence[str], diameter: float
+) -> list[str]:
     """Returns the lines of text that describe a member's state."""
     word = scene.epoch_word
     # If the node markers are small, there is room only for a short label, such as "t3" for term 3.
@@ -221,7 +225,7 @@ def _draw_nodes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
         ax.scatter(
             where[:, 0],
             where[:, 1],
-            s=diameter**2 * _AREAS.get(appearance.marker, 1.0),
+            s=diameter**2 * _MARKER_AREA_FACTORS.get(appearance.marker, 1.0),
             marker=appearance.marker,
             facecolors=appearance.colour,
             edgecolors=edge,
@@ -285,7 +289,7 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
                 bbox=box if _is_hatched(node.role, diameter) or node.role == "down" else None,
             )
         if at < members:
-            words = _words(scene, node, names, diameter)
+            words = _node_text_lines(scene, node, names, diameter)
             # The label and the words are two texts with the same number of lines, so they line up.
             if not inside:
                 lines = [names[at], *[" "] * len(words)]
@@ -359,14 +363,14 @@ def _draw_votes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
                 mutation_scale=9,
                 shrinkA=diameter * 0.55,
                 shrinkB=diameter * 0.62,
-                color=_VOTE,
+                color=_VOTE_COLOUR,
                 linestyle=(0, (4, 2)),
                 linewidth=1.0,
                 zorder=3,
                 gid="vote",
             )
         )
-    sample = Line2D([], [], color=_VOTE, linestyle=(0, (4, 2)), marker=">", markersize=4)
+    sample = Line2D([], [], color=_VOTE_COLOUR, linestyle=(0, (4, 2)), marker=">", markersize=4)
     return [(sample, "has voted for")] if votes else []
 
 
@@ -383,7 +387,7 @@ def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> list[
         own = [message for message in flying if message.label.sign == sign]
         if not own:
             continue
-        tails, tips, now = _arrows(scene.node_map.places, own, gap)
+        tails, tips, now = _message_arrows(scene.node_map.places, own, gap)
         lines = LineCollection(
             list(zip(tails, tips, strict=True)),
             colors=appearance.colour,
@@ -414,12 +418,16 @@ def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> list[
         )
         if sign in ("yes", "no"):
             style.draw_answers(ax, now[:, 0], now[:, 1], granted=sign == "yes", zorder=4.5)
-    named = _write_labels(ax, scene, gap, diameter) if 0 < len(flying) <= _MAX_LABELLED else set()
+    named = (
+        _write_labels(ax, scene, gap, diameter)
+        if 0 < len(flying) <= _MAX_LABELLED_MESSAGES
+        else set()
+    )
     for sign in style.SIGNS:
         kinds = {m.kind for m in flying if m.label.sign == sign and (m.kind, sign) not in named}
         entries += [style.sign_entry(sign, sorted(kinds))] if kinds else []
     if lost := [message for message in flying if message.lost]:
-        x, y = _arrows(scene.node_map.places, lost, gap)[2].T
+        x, y = _message_arrows(scene.node_map.places, lost, gap)[2].T
         crosses = ax.scatter(
             x, y, s=110, marker="X", color=style.VERMILLION, linewidths=0, zorder=4.6, gid="lost"
         )
@@ -435,7 +443,7 @@ def _write_labels(ax: Axes, scene: Scene, gap: float, diameter: float) -> set[tu
     for written in ax.texts:
         box = written.get_window_extent().transformed(ax.transData.inverted())
         room.take_box(*room.points(box.get_points()))
-    arrows = _arrows(scene.node_map.places, scene.messages, gap)
+    arrows = _message_arrows(scene.node_map.places, scene.messages, gap)
     room.take_symbols(arrows[2], 3.5)
     tails, tips = room.points(arrows[0]), room.points(arrows[1])
     for message, tail, tip in zip(scene.messages, tails, tips, strict=True):
@@ -454,7 +462,7 @@ def _write_labels(ax: Axes, scene: Scene, gap: float, diameter: float) -> set[tu
     return named
 
 
-def _arrows(
+def _message_arrows(
     places: Points, messages: Sequence[MessageState], gap: float
 ) -> tuple[Points, Points, Points]:
     """Returns where the messages' arrows start, where they end, and where the messages are now.
@@ -462,7 +470,7 @@ def _arrows(
     An arrow is shifted sideways, so that arrows in opposite directions do not overlap.
     """
     ends = np.array(
-        [_shortened(places[m.sender - 1], places[m.receiver - 1], gap) for m in messages]
+        [_line_between_nodes(places[m.sender - 1], places[m.receiver - 1], gap) for m in messages]
     )
     along = ends[:, 1] - ends[:, 0]
     length = np.maximum(np.hypot(along[:, :1], along[:, 1:]), 1e-9)
@@ -470,7 +478,7 @@ def _arrows(
     return tails, tails + along, tails + along * [[m.progress] for m in messages]
 
 
-def _shortened(start: Points, end: Points, gap: float) -> tuple[Points, Points]:
+def _line_between_nodes(start: Points, end: Points, gap: float) -> tuple[Points, Points]:
     """Returns the ends of a line between two nodes, each moved out of its node by ``gap``."""
     share = min(gap / (math.hypot(*(end - start)) or 1.0), 0.35)
     return start + share * (end - start), end - share * (end - start)

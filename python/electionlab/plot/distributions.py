@@ -21,7 +21,7 @@ from electionlab.plot.sizes import Size
 
 Array = npt.NDArray[Any]
 
-_LINES: tuple[Any, ...] = (
+_LINE_STYLES: tuple[Any, ...] = (
     "-",
     (0, (6, 2)),
     (0, (1.5, 1.2)),
@@ -29,10 +29,10 @@ _LINES: tuple[Any, ...] = (
     (0, (3, 1, 1, 1, 1, 1)),
 )
 # A curve keeps this many steps at evenly spaced ranks, as many at ranks that are evenly spaced on a
-# logarithmic axis, and every step of the _TAIL largest values. So its size is bounded, and it is
-# off by less than a line's width on both kinds of axis.
-_STEPS, _TAIL = 1000, 200
-_UNSEEN: dict[str, Any] = {"linewidth": 0.8, "linestyle": (0, (1, 2))}
+# logarithmic axis, and every step of the _TAIL_STEPS largest values. So its size is bounded, and
+# it is off by less than a line's width on both kinds of axis.
+_CURVE_STEPS, _TAIL_STEPS = 1000, 200
+_UPPER_LIMIT_STYLE: dict[str, Any] = {"linewidth": 0.8, "linestyle": (0, (1, 2))}
 _TAIL_LEVELS = {"median": 0.5, "p90": 0.9, "p99": 0.99, "p99.9": 0.999, "p99.99": 0.9999}
 
 
@@ -67,9 +67,9 @@ class Sample:
         ordered[finished:] = np.inf
         from_top = np.concatenate(
             [
-                np.arange(1, _TAIL + 1),
-                np.geomspace(1, max(finished, 1), _STEPS),
-                np.linspace(1, finished, _STEPS),
+                np.arange(1, _TAIL_STEPS + 1),
+                np.geomspace(1, max(finished, 1), _CURVE_STEPS),
+                np.linspace(1, finished, _CURVE_STEPS),
             ]
         )
         ranks = finished - np.rint(from_top).astype(np.int64)
@@ -134,7 +134,7 @@ def plot_ecdf(
     Source: Massart, The Tight Constant in the Dvoretzky-Kiefer-Wolfowitz Inequality, 1990 (band).
     """
     return draw_samples(
-        _read(values, labels),
+        _read_samples(values, labels),
         ax,
         quantity=quantity,
         unit=unit,
@@ -179,7 +179,9 @@ def draw_samples(
     if confidence is not None:
         entries.append(band_entry(confidence, pointwise=survival))
         if survival and any(sample.runs and not sample.unfinished for sample in samples):
-            entries.append((Line2D([], [], color=style.GREY, **_UNSEEN), "upper limit, none seen"))
+            entries.append(
+                (Line2D([], [], color=style.GREY, **_UPPER_LIMIT_STYLE), "upper limit, none seen")
+            )
     if survival and yscale != "linear":
         set_tail_axis(ax, 0.3 / max(1, *(sample.runs for sample in samples)))
     else:
@@ -238,7 +240,7 @@ def curve_style(number: int) -> dict[str, Any]:
     """Returns the colour and the dashes of a distribution's curve."""
     return {
         "color": charts.COLOURS[number % len(charts.COLOURS)],
-        "linestyle": _LINES[number % len(_LINES)],
+        "linestyle": _LINE_STYLES[number % len(_LINE_STYLES)],
         "linewidth": 1.6,
     }
 
@@ -319,7 +321,13 @@ def _draw_sample(
         )
         if stops:
             _, unseen = _clopper_pearson(np.zeros(2), sample.runs, confidence)
-            ax.plot([x[-1], end], unseen, color=look["color"], gid=f"unseen-{number}", **_UNSEEN)
+            ax.plot(
+                [x[-1], end],
+                unseen,
+                color=look["color"],
+                gid=f"unseen-{number}",
+                **_UPPER_LIMIT_STYLE,
+            )
     ax.plot(x, y, drawstyle="steps-post", gid=gid, **look)
     if survival or sample.unfinished:
         ax.plot(
@@ -367,7 +375,7 @@ def _headline(samples: Sequence[Sample], quantity: str, unit: str, *, survival: 
     return title
 
 
-def _read(values: Any, labels: str | Sequence[str] | None) -> list[Sample]:
+def _read_samples(values: Any, labels: str | Sequence[str] | None) -> list[Sample]:
     if isinstance(values, Mapping):
         if labels is not None:
             raise ValueError(f"labels={labels!r}: must be None when values is a mapping")
@@ -393,12 +401,17 @@ def _read(values: Any, labels: str | Sequence[str] | None) -> list[Sample]:
     names = [labels] if isinstance(labels, str) else list(labels or [""] * len(arrays))
     if len(names) != len(arrays):
         raise ValueError(f"labels={labels!r}: must be {len(arrays)}, one per array")
-    return [Sample.of(array, _label(str(n), array)) for array, n in zip(arrays, names, strict=True)]
+    return [
+        Sample.of(array, _legend_label(str(n), array))
+        for array, n in zip(arrays, names, strict=True)
+    ]
 
 
-def _label(name: str, array: Array) -> str:
+def _legend_label(name: str, array: Array) -> str:
     unfinished = np.count_nonzero(np.isnan(array))
-    runs = charts.counted(array.size, "run") + f", {unfinished:,} unfinished" * bool(unfinished)
+    runs = charts.counted(array.size, "run")
+    if unfinished:
+        runs += f", {unfinished:,} unfinished"
     return f"{charts.wrapped(name)}\n{runs}".strip()
 
 

@@ -58,11 +58,11 @@ class Lanes:
 
         The result is a fraction of the lane's height.
         """
-        starts, halves = self._bars[node]
+        starts, halves = self._role_bars[node]
         return self.strips.get(node) or halves[max(bisect.bisect_right(starts, at_ms) - 1, 0)]
 
     @functools.cached_property
-    def _bars(self) -> dict[int, tuple[list[float], list[float]]]:
+    def _role_bars(self) -> dict[int, tuple[list[float], list[float]]]:
         bars: dict[int, tuple[list[float], list[float]]] = {n: ([0.0], [0.0]) for n in self.nodes}
         for span in timeline.role_spans(self.trace):
             if span.node in bars:
@@ -126,7 +126,7 @@ def draw_axes(ax: Axes, lanes: Lanes) -> None:
     few_lanes = len(lanes.nodes) <= 16
     names = [
         *map(style.escaped, style.short_names(names[:members], longest=23)),
-        *(_label(name, lines=2 if few_lanes else 1) for name in names[members:]),
+        *(_service_label(name, lines=2 if few_lanes else 1) for name in names[members:]),
     ]
     size = style.FONT_SIZE + 1 if few_lanes else style.FONT_SIZE - 1.5
     ax.set_yticks(
@@ -145,7 +145,7 @@ def draw_axes(ax: Axes, lanes: Lanes) -> None:
         ax.spines[side].set_visible(False)
 
 
-def _label(name: str, lines: int) -> str:
+def _service_label(name: str, lines: int) -> str:
     """Returns the label for a service's lane. A long name is wrapped if ``lines`` is 2."""
     longest = 12
     if len(name) <= longest or lines == 1:
@@ -180,7 +180,7 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
             continue
         half = (style.ROLES[span.role].height if height is None else height) / 2
         y, (left, right) = lanes.y(span.node), seen
-        boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
+        boxes.setdefault(span.role, []).append(_box_corners(left, right, y - half, y + half))
     for role, corners in boxes.items():
         appearance = style.ROLES[role]
         # The role "down" has a bar height of 0, so draw it as a dotted line instead of a bar.
@@ -363,9 +363,11 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
         if groups is not None and len(groups) <= len(_CUT_SHADES):
             for shade, group in zip(_CUT_SHADES, groups, strict=False):
                 middles = [lanes.y(node) for node in group if node in lanes]
-                boxes.setdefault(shade, []).extend(_box(*seen, y - 0.5, y + 0.5) for y in middles)
+                boxes.setdefault(shade, []).extend(
+                    _box_corners(*seen, y - 0.5, y + 0.5) for y in middles
+                )
         else:
-            boxes.setdefault(_CUT_SHADE, []).append(_box(*seen, top, bottom))
+            boxes.setdefault(_CUT_SHADE, []).append(_box_corners(*seen, top, bottom))
         edges |= {x for x in (span.start_ms, span.end_ms) if lanes.shows(x)}
         free_from = _label_cut(ax, lanes, span, seen, free_from)
     for shade, corners in boxes.items():
@@ -422,7 +424,7 @@ def _label_cut(
     return free_from
 
 
-def _box(left: float, right: float, top: float, bottom: float) -> Box:
+def _box_corners(left: float, right: float, top: float, bottom: float) -> Box:
     return [(left, top), (right, top), (right, bottom), (left, bottom)]
 
 
@@ -444,7 +446,7 @@ def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
         "hatch": "xxxxxx",
         "linewidth": 0.8,
     }
-    corners = [_box(start, end, bottom - 0.12, bottom) for start, end in seen]
+    corners = [_box_corners(start, end, bottom - 0.12, bottom) for start, end in seen]
     _add_boxes(ax, corners, gid="split-brain", facecolor="#FFFFFF", zorder=5, **appearance)
     ax.vlines(
         sorted({x for span in seen for x in span}),

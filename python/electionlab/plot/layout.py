@@ -45,10 +45,10 @@ def fit(figure: Figure | None, width_in: float | None) -> None:
         figure.draw_without_rendering()
         for ax in figure.axes:
             lower_legend(ax)
-        _arrange(figure, width_in)
+        _arrange_axes(figure, width_in)
 
 
-def _inches(figure: Figure, box: Bbox) -> Bbox:
+def _box_in_inches(figure: Figure, box: Bbox) -> Bbox:
     return Bbox(box.get_points() / figure.dpi)
 
 
@@ -63,7 +63,7 @@ def lower_legend(ax: Axes) -> None:
     legend.set_bbox_to_anchor((0.0, 0.0), ax.transAxes + offset)
 
 
-def _rows(boxes: Sequence[tuple[Axes, Bbox, Bbox]]) -> list[list[tuple[Axes, Bbox, Bbox]]]:
+def _rows_of_axes(boxes: Sequence[tuple[Axes, Bbox, Bbox]]) -> list[list[tuple[Axes, Bbox, Bbox]]]:
     """Groups the axes into rows, from top to bottom."""
     rows: list[list[tuple[Axes, Bbox, Bbox]]] = []
     for each in sorted(boxes, key=lambda each: -each[1].y1):
@@ -74,14 +74,14 @@ def _rows(boxes: Sequence[tuple[Axes, Bbox, Bbox]]) -> list[list[tuple[Axes, Bbo
     return rows
 
 
-def _arrange(figure: Figure, width_in: float | None) -> None:
+def _arrange_axes(figure: Figure, width_in: float | None) -> None:
     wide, high = figure.get_size_inches()
     boxes = []
     for ax in figure.axes:
         own = ax.get_position(original=True)
         drawn = ax.get_tightbbox()
         inches = Bbox([[own.x0 * wide, own.y0 * high], [own.x1 * wide, own.y1 * high]])
-        boxes.append((ax, inches, inches if drawn is None else _inches(figure, drawn)))
+        boxes.append((ax, inches, inches if drawn is None else _box_in_inches(figure, drawn)))
     left = min(own.x0 for _, own, _ in boxes)
     right = max(own.x1 for _, own, _ in boxes)
     beyond_left = left - min(drawn.x0 for _, _, drawn in boxes)
@@ -91,7 +91,7 @@ def _arrange(figure: Figure, width_in: float | None) -> None:
     stretch = max((width - start - beyond_right - EDGE_IN) / (right - left), 0.3)
     places: list[tuple[Axes, float, float, float, float]] = []
     down = EDGE_IN
-    for number, row in enumerate(_rows(boxes)):
+    for number, row in enumerate(_rows_of_axes(boxes)):
         top = max(own.y1 for _, own, _ in row)
         down += max(drawn.y1 for _, _, drawn in row) - top + (GAP_IN if number else 0.0)
         for ax, own, _ in row:

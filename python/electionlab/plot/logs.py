@@ -32,14 +32,14 @@ Columns = dict[int, tuple[float, float]]
 
 # The height of a log entry's cell, in points, for each of the three cell sizes. Small cells show
 # only the entry's term.
-_LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0
+_LARGE_CELL, _MEDIUM_CELL, _SMALL_CELL = 31.0, 24.0, 11.0
 # The width, in points, of the panel that shows the final logs beside a space-time diagram.
-_PANEL = 190.0
+_PANEL_WIDTH = 190.0
 # The limits for drawing every change of the logs in a space-time diagram. If the diagram covers
 # more than 400 events, or a log has more than 200 entries, only the final logs are drawn.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _NOT_A_MEMBER = "not a member"
-_SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
+_SNAPSHOT_COLOUR, _WHITE, _NOTE_COLOUR = "#B8B8B8", "#FFFFFF", "#555555"
 
 
 @explained
@@ -77,19 +77,19 @@ def plot_logs(
     nodes = [n for n in map(cluster.node, cluster.protocol.topology.order) if n.log is not None]
     if not nodes:
         raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
-    logs, word, pitch = [n.log or [] for n in nodes], epoch_word(cluster.protocol), _LARGE + 8
+    logs, word, pitch = [n.log or [] for n in nodes], epoch_word(cluster.protocol), _LARGE_CELL + 8
     height = pitch * len(nodes) + 14
-    needed = _width(_columns(logs, _LARGE, 560)) + 6
+    needed = _total_width(_choose_columns(logs, _LARGE_CELL, 560)) + 6
     ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
     available = ax.bbox.width / ax.figure.dpi * 72
-    columns = _columns(logs, _LARGE, available - 5)
+    columns = _choose_columns(logs, _LARGE_CELL, available - 5)
     ax.set(xlim=(-3, available - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
     ax.set_axis_off()
     _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
     notes = _memberships(nodes)
     for row, (node, log, note) in enumerate(zip(nodes, logs, notes, strict=True)):
         place = Affine2D().translate(0, -pitch * row) + ax.transData
-        _draw_row(ax, place, log, columns, _LARGE, f"log-{node.node}")
+        _draw_row(ax, place, log, columns, _LARGE_CELL, f"log-{node.node}")
         role = f"{node.role} in {word} {node.epoch}"
         role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
         left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
@@ -103,28 +103,28 @@ def plot_logs(
             color=style.VERMILLION if node.role == "down" else style.BLACK,
             **left,
         )
-        style.write(ax, -9, -7, note, color=_NOTE, **left)
+        style.write(ax, -9, -7, note, color=_NOTE_COLOUR, **left)
     caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
     compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _NOT_A_MEMBER]
-    style.write_title(ax, _message(compared) if title is None else title, caption)
+    style.write_title(ax, _logs_headline(compared) if title is None else title, caption)
     if legend:
-        style.show_legend(ax, _legend(logs, word))
+        style.show_legend(ax, _legend_entries(logs, word))
     return ax
 
 
-def _conflicts(logs: Sequence[Log]) -> Iterator[int]:
+def _conflicting_indexes(logs: Sequence[Log]) -> Iterator[int]:
     """Yields the indexes at which two logs have different entries."""
     for index, entries in enumerate(itertools.zip_longest(*logs), 1):
         if len({(e.term, e.label) for e in entries if e and e.label}) > 1:
             yield index
 
 
-def _message(logs: Sequence[Log]) -> str:
+def _logs_headline(logs: Sequence[Log]) -> str:
     if not any(logs):
         return "All logs are empty"
     last = max((e.index for log in logs for e in log if e.committed), default=0)
     committed = {0: "no entry is known to be", 1: "entry 1 is"}.get(last, f"{last:,} entries are")
-    if index := next(_conflicts(logs), 0):
+    if index := next(_conflicting_indexes(logs), 0):
         return f"The logs first differ at index {index:,}; {committed} committed"
     lengths = [sum(bool(e.label) for e in log) for log in logs]
     behind = sum(length < max(lengths) for length in lengths)
@@ -173,15 +173,15 @@ def _is_configuration(entry: LogEntry) -> bool:
     return entry.label.startswith("{")
 
 
-def _label(entry: LogEntry) -> str:
+def _entry_label(entry: LogEntry) -> str:
     return style.plain(entry.label, longest=24)
 
 
-def _width(columns: Columns) -> float:
+def _total_width(columns: Columns) -> float:
     return sum(width for _, width in columns.values())
 
 
-def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
+def _choose_columns(logs: Sequence[Log], height: float, available: float) -> Columns:
     """Chooses which log indexes fit into the available width, and gives each one a column.
 
     If not all indexes fit, the last index has the highest priority. Next comes the first index at
@@ -192,18 +192,18 @@ def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
     last = len(rows)
 
     def width_of(entry: LogEntry) -> float:
-        if height == _SMALL:
+        if height == _SMALL_CELL:
             return 6.0 + 5 * len(str(entry.term))
-        letters = max(len(_label(entry)), 1.6 * len(str(entry.term)), len(str(entry.index)))
+        letters = max(len(_entry_label(entry)), 1.6 * len(str(entry.term)), len(str(entry.index)))
         return height * (0.145 * letters + (0.4 if _is_configuration(entry) else 0.3))
 
     def lay_out(indexes: Iterable[int]) -> Columns:
         columns: Columns = {}
         for before, index in itertools.pairwise([0, *sorted(indexes)]):
             if index > before + 1:
-                columns[-before - 1] = _width(columns), 6 + 0.4 * height
+                columns[-before - 1] = _total_width(columns), 6 + 0.4 * height
             widths = (width_of(entry) for entry in rows[index - 1] if entry)
-            columns[index] = _width(columns), max(height, *widths)
+            columns[index] = _total_width(columns), max(height, *widths)
         return columns
 
     appearances = [
@@ -215,10 +215,14 @@ def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
         if appearances[i - 1] != appearances[i]
         for k in (1, 0)
     )
-    first = [] if height == _SMALL else [*itertools.islice(_conflicts(logs), 1), *changes]
+    first = (
+        []
+        if height == _SMALL_CELL
+        else [*itertools.islice(_conflicting_indexes(logs), 1), *changes]
+    )
     chosen = {last} - {0}
     for index in itertools.chain(first, range(last, 0, -1)):
-        if _width(lay_out(chosen | {index})) > available:
+        if _total_width(lay_out(chosen | {index})) > available:
             break
         chosen.add(index)
     return lay_out(chosen)
@@ -230,13 +234,13 @@ def _draw_row(
     """Draws one log as a row of cells, starting at the origin of the transform ``place``."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
     text: dict[str, Any] = {"ha": "center", "va": "center_baseline", "in_layout": False, **common}
-    small, gap = height == _SMALL, height / 20
+    small, gap = height == _SMALL_CELL, height / 20
     shown = [(i, log[abs(i) - 1], *at) for i, at in columns.items() if abs(i) <= len(log)]
     if not log:
         style.write(ax, 2, 0, "empty", color=style.GREY, va="center", style="italic", **common)
     if end := max((x + width for _, entry, x, width in shown if entry.snapshot), default=0):
         corner = (-2, -height / 2 - 2.5)
-        band = Rectangle(corner, end + 2, height + 5, color=_SNAPSHOT, linewidth=0, **common)
+        band = Rectangle(corner, end + 2, height + 5, color=_SNAPSHOT_COLOUR, linewidth=0, **common)
         ax.add_artist(band).set_gid(f"{gid}-snapshot")
     for index, entry, x, width in shown:
         middle = x + width / 2
@@ -264,11 +268,11 @@ def _draw_row(
         y, size = (0.0, 7.0) if small else (0.18 * height, 0.37 * height)
         style.write(ax, middle, y, str(entry.term), color=ink, fontsize=size, weight="bold", **text)
         if not small:
-            style.write(ax, middle, -y, _label(entry), color=ink, fontsize=height / 4, **text)
+            style.write(ax, middle, -y, _entry_label(entry), color=ink, fontsize=height / 4, **text)
 
 
 def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
-    text_style: dict[str, Any] = {"transform": place, "color": _NOTE, "va": "bottom"}
+    text_style: dict[str, Any] = {"transform": place, "color": _NOTE_COLOUR, "va": "bottom"}
     for index, (x, width) in columns.items():
         if index > 0:
             style.write(
@@ -278,17 +282,23 @@ def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
         style.write(ax, -9, 0, "log index", ha="right", **text_style)
 
 
-def _legend(logs: Iterable[Log], word: str) -> list[Entry]:
-    def sign(marker: str, face: str = _WHITE, edge: str = _NOTE, width: float = 1.2) -> Line2D:
+def _legend_entries(logs: Iterable[Log], word: str) -> list[Entry]:
+    def sign(
+        marker: str, face: str = _WHITE, edge: str = _NOTE_COLOUR, width: float = 1.2
+    ) -> Line2D:
         return Line2D([], [], linestyle="", marker=marker, ms=8, mfc=face, mec=edge, mew=width)
 
     entries = [entry for log in logs for entry in log]
     labels = "".join(entry.label for entry in entries if _is_configuration(entry))
     every = [
         (entries, sign("$2$", style.TERMS[2], width=0), f"number, colour: entry's {word}"),
-        (any(e.committed for e in entries), sign("s", _NOTE), "committed"),
+        (any(e.committed for e in entries), sign("s", _NOTE_COLOUR), "committed"),
         (not all(e.committed for e in entries), sign("s"), "not known to be committed"),
-        (any(e.snapshot for e in entries), sign("s", _NOTE, _SNAPSHOT, 3), "in a snapshot"),
+        (
+            any(e.snapshot for e in entries),
+            sign("s", _NOTE_COLOUR, _SNAPSHOT_COLOUR, 3),
+            "in a snapshot",
+        ),
         (labels, sign("o"), "configuration: {voters}"),
         ("+" in labels, sign(""), "{voters}+{learners}"),
         ("&" in labels, sign(""), "joint: {old}&{new}"),
@@ -306,35 +316,39 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
     small copy of the log is drawn under the lane wherever the log changes.
     """
     protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
-    if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM * len(lanes.nodes):
+    if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM_CELL * len(
+        lanes.nodes
+    ):
         return []
     if not Cluster(protocol, seed=0, record=False).logs:
         return []
-    members, changes = _replay(lanes)
+    members, changes = _replay_log_changes(lanes)
     logs = {node: state.log or [] for node, state in enumerate(members, 1) if node in lanes}
     every = [*logs.values(), *(log for _, _, log in changes)]
     if not any(every):
         return []
     box = ax.get_position()
-    panel = min(_PANEL, 0.4 * ax.bbox.width * points)
+    panel = min(_PANEL_WIDTH, 0.4 * ax.bbox.width * points)
     ax.set_position((box.x0, box.y0, box.width * (1 - panel / points / ax.bbox.width), box.height))
     ax.set_in_layout(True)
-    columns = _columns(list(logs.values()), _MEDIUM, panel - 12)
-    top = _anchor(ax, lanes.end_ms, 0, 12, _MEDIUM / 2 + 3)
+    columns = _choose_columns(list(logs.values()), _MEDIUM_CELL, panel - 12)
+    top = _transform_near(ax, lanes.end_ms, 0, 12, _MEDIUM_CELL / 2 + 3)
     _write_indexes(ax, top, columns)
     style.write(ax, 0, 13, "final logs", transform=top, weight="bold")
-    margin = Rectangle((0, 0), max(_width(columns), 105), 1, transform=top, visible=False)
+    margin = Rectangle((0, 0), max(_total_width(columns), 105), 1, transform=top, visible=False)
     ax.add_artist(margin).set_gid(style.MARGIN)
     for node, note in enumerate(_memberships(members), 1):
         if node in lanes:
-            place = _anchor(ax, lanes.end_ms, lanes.y(node), 12, 0)
-            _draw_row(ax, place, logs[node], columns, _MEDIUM, f"log-{members[node - 1].node}")
-            style.write(ax, 1, -_MEDIUM / 2 - 10, note, transform=place, color=_NOTE, fontsize=7)
+            place = _transform_near(ax, lanes.end_ms, lanes.y(node), 12, 0)
+            _draw_row(ax, place, logs[node], columns, _MEDIUM_CELL, f"log-{members[node - 1].node}")
+            style.write(
+                ax, 1, -_MEDIUM_CELL / 2 - 10, note, transform=place, color=_NOTE_COLOUR, fontsize=7
+            )
     _draw_changes(ax, lanes, changes)
-    return _legend(every, lanes.trace.epoch_word)
+    return _legend_entries(every, lanes.trace.epoch_word)
 
 
-def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
+def _transform_near(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
     """Returns a Matplotlib transform for drawing near the position (``at_ms``, ``lane``).
 
     The transform's unit is the typographic point. Its origin lies ``right`` points to the right of
@@ -344,7 +358,7 @@ def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Tra
     return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
 
 
-def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
+def _replay_log_changes(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
     """Replays the run to find out how the nodes' logs change in the visible time range.
 
     Returns two lists. The first holds the members' states at the end of the range. The second holds
@@ -383,8 +397,8 @@ def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Lo
     for node, at_ms, log in reversed(changes):
         x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))
         available = free.get(node, end + 12) - x - 3
-        columns = _columns([log], _SMALL, min(available, 6 * _SMALL))
-        if (_width(columns) or 28) <= available:
+        columns = _choose_columns([log], _SMALL_CELL, min(available, 6 * _SMALL_CELL))
+        if (_total_width(columns) or 28) <= available:
             free[node] = x
-            place = _anchor(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL / 2 - 1)
-            _draw_row(ax, place, log, columns, _SMALL, f"change-{node}")
+            place = _transform_near(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL_CELL / 2 - 1)
+            _draw_row(ax, place, log, columns, _SMALL_CELL, f"change-{node}")

@@ -23,7 +23,7 @@ from electionlab.plot.lanes import (
 from electionlab.plot.sizes import Size
 from electionlab.traces.trace import Trace
 
-_BAR = 0.56
+_BAR_HEIGHT = 0.56
 
 
 @explained
@@ -65,7 +65,7 @@ def plot_roles(
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
     ax = new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)
     draw_axes(ax, lanes)
-    entries = draw_bars(ax, lanes, _BAR)
+    entries = draw_bars(ax, lanes, _BAR_HEIGHT)
     entries += draw_marks(ax, lanes)
     entries += draw_epochs(ax, lanes, above=0.0)
     entries += draw_cuts(ax, lanes)

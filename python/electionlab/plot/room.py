@@ -35,33 +35,35 @@ class Room:
 
     def __init__(self, ax: Axes) -> None:
         self.ax = ax
-        self._scale = 72.0 / ax.figure.dpi
+        self._points_per_pixel = 72.0 / ax.figure.dpi
         # Labels stay inside the axes, so the map has a solid border.
-        inside = np.zeros((self._cells(ax.bbox.width), self._cells(ax.bbox.height)), np.float32)
-        self._cost = np.pad(inside[1:-1, 1:-1], 1, constant_values=SOLID)
+        inside = np.zeros(
+            (self._count_cells(ax.bbox.width), self._count_cells(ax.bbox.height)), np.float32
+        )
+        self._cell_costs = np.pad(inside[1:-1, 1:-1], 1, constant_values=SOLID)
 
-    def _cells(self, pixels: float) -> int:
-        return max(round(pixels * self._scale), 3)
+    def _count_cells(self, pixels: float) -> int:
+        return max(round(pixels * self._points_per_pixel), 3)
 
     def points(self, data: npt.ArrayLike) -> Points:
         """Converts data coordinates, of shape (n, 2), to points from the axes' lower left."""
         pixels = self.ax.transData.transform(np.reshape(data, (-1, 2)))
-        return np.asarray((pixels - self.ax.bbox.p0) * self._scale)
+        return np.asarray((pixels - self.ax.bbox.p0) * self._points_per_pixel)
 
-    def _index(self, points: Points) -> tuple[Any, Any]:
-        cells = np.clip(np.rint(points), 0, np.array(self._cost.shape) - 1).astype(int)
+    def _cell_indexes(self, points: Points) -> tuple[Any, Any]:
+        cells = np.clip(np.rint(points), 0, np.array(self._cell_costs.shape) - 1).astype(int)
         return cells[:, 0], cells[:, 1]
 
     def take_line(self, start: Points, end: Points, cost: float) -> None:
         """Marks a line as drawn."""
-        steps = int(min(math.dist(start, end), sum(self._cost.shape))) + 2
-        cells = self._index(np.linspace(start, end, steps))
-        self._cost[cells] = np.maximum(self._cost[cells], cost)
+        steps = int(min(math.dist(start, end), sum(self._cell_costs.shape))) + 2
+        cells = self._cell_indexes(np.linspace(start, end, steps))
+        self._cell_costs[cells] = np.maximum(self._cell_costs[cells], cost)
 
     def take_box(self, one: Points, other: Points) -> None:
         """Marks the rectangle between two corners as drawn."""
-        x, y = self._index(np.array([one, other]))
-        self._cost[x.min() : x.max() + 1, y.min() : y.max() + 1] = SOLID
+        x, y = self._cell_indexes(np.array([one, other]))
+        self._cell_costs[x.min() : x.max() + 1, y.min() : y.max() + 1] = SOLID
 
     def take_symbols(self, places: npt.ArrayLike, radius: float) -> None:
         """Marks symbols at some data coordinates as drawn."""
@@ -91,16 +93,16 @@ class Room:
         best, lowest = None, (crossing + 0.25) * size * LINE
         for x, y, angle in places:
             cos, sin = math.cos(math.radians(angle)), math.sin(math.radians(angle))
-            cells = self._index(grid @ np.array([[cos, sin], [-sin, cos]]) + (x, y))
-            if (cost := float(self._cost[cells].sum())) < lowest:
+            cells = self._cell_indexes(grid @ np.array([[cos, sin], [-sin, cos]]) + (x, y))
+            if (cost := float(self._cell_costs[cells].sum())) < lowest:
                 best, lowest = (x, y, angle, cells), cost
                 if cost == 0:
                     break
         if best is None:
             return False
         x, y, angle, cells = best
-        self._cost[cells] = SOLID
-        pixels = np.array([x, y]) / self._scale + self.ax.bbox.p0
+        self._cell_costs[cells] = SOLID
+        pixels = np.array([x, y]) / self._points_per_pixel + self.ax.bbox.p0
         x, y = self.ax.transData.inverted().transform(pixels)
         halo = [patheffects.withStroke(linewidth=2.5, foreground="#FFFFFF")] if lowest else None
         style.write(

@@ -87,13 +87,15 @@ def scene_of(cluster: Cluster) -> Scene:
     messages = []
     for e in cluster.pending:
         if e.kind == "message":
-            progress = 0.5 if e.sent_ms is None else _progress(e.sent_ms, e.at_ms, cluster.now)
+            progress = (
+                0.5 if e.sent_ms is None else _flight_progress(e.sent_ms, e.at_ms, cluster.now)
+            )
             kind = str(e.message_kind)
             label = MessageLabel(*cluster._message_label(kind, e.fields, e.node))
             messages.append(MessageState(kind, label, ids[e.peer], ids[e.node], progress))
     pairs = itertools.permutations(labels, 2) if len(labels) <= _MAX_CUT_NODES else ()
     count = f"{members} node" + ("s" if members != 1 else "")
-    quorum = _quorum(cluster, list(nodes.values()))
+    quorum = _quorum_text(cluster, list(nodes.values()))
     return Scene(
         NodeMap.of(protocol.topology, labels, members),
         [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
@@ -131,13 +133,15 @@ def scenes_of(
             )
         for node, own in samples.items():
             latest = own[bisect.bisect_right(own, now, key=lambda sample: sample.start_ms) - 1]
-            nodes[node - 1] = dataclasses.replace(nodes[node - 1], values=_lines(latest.values))
+            nodes[node - 1] = dataclasses.replace(
+                nodes[node - 1], values=_value_lines(latest.values)
+            )
         messages = []
         for f in flights:
             way = timeline.way_of(f)
             end_ms = f.sent_ms + way * (f.end_ms - f.sent_ms)
             if f.sent_ms <= now and end_ms >= before:
-                progress = min(_progress(f.sent_ms, f.end_ms, now), way)
+                progress = min(_flight_progress(f.sent_ms, f.end_ms, now), way)
                 lost = f.fate not in ("delivered", "flying") and end_ms <= now
                 state = MessageState(
                     kinds[f.kind], said[f.message], f.sender, f.receiver, progress, lost
@@ -150,7 +154,7 @@ def scenes_of(
         yield Scene(node_map, services, word, moment, tuple(nodes), messages, cut)
 
 
-def _quorum(cluster: Cluster, nodes: Sequence[Node]) -> str:
+def _quorum_text(cluster: Cluster, nodes: Sequence[Node]) -> str:
     """Returns a text such as ", quorum 2 of 3", or "" if no single number describes the quorums."""
     if cluster.quorum_kind != "majority":
         return ""
@@ -161,13 +165,13 @@ def _quorum(cluster: Cluster, nodes: Sequence[Node]) -> str:
     return f", quorum {voters // 2 + 1} of {voters}"
 
 
-def _progress(sent_ms: float, due_ms: float, now_ms: float) -> float:
+def _flight_progress(sent_ms: float, due_ms: float, now_ms: float) -> float:
     if due_ms <= sent_ms:
         return 0.5
     return min(max((now_ms - sent_ms) / (due_ms - sent_ms), 0.0), 1.0)
 
 
-def _lines(shown: Sequence[dict[str, Any]]) -> tuple[str, ...]:
+def _value_lines(shown: Sequence[dict[str, Any]]) -> tuple[str, ...]:
     return tuple(f"{value['name']} {value['text']}" for value in shown)
 
 
@@ -185,6 +189,6 @@ def _node_state(
         node.role,
         ids.get(node.leader, 0),
         text if epoch else "",
-        _lines(shown["values"]),
+        _value_lines(shown["values"]),
         ids[to.node] if is_open else 0,
     )

@@ -47,12 +47,12 @@ FORMATS: dict[str, Format] = {
 
 #: The name of the format, such as "paper", in which the current figure is being drawn. It is None
 #: while no plotting function is running.
-_now: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
+_current_size: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
 
 
 def current() -> Format:
     """Returns the format of the figure that is being drawn. The default is "screen"."""
-    return FORMATS[_now.get() or "screen"]
+    return FORMATS[_current_size.get() or "screen"]
 
 
 def sized(draw: Callable[P, R]) -> Callable[P, R]:
@@ -77,15 +77,15 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
         if (ax := kwargs.get("ax")) is not None:
             size = _size_of(ax)
         # Leave the size of the user's own figure alone.
-        if (ax is not None and size is None) or _now.get() is not None:
+        if (ax is not None and size is None) or _current_size.get() is not None:
             return draw(*args, **kwargs)
-        token = _now.set(size or "screen")
+        token = _current_size.set(size or "screen")
         try:
             drawn: Any = draw(*args, **kwargs)
-            _fit(drawn if isinstance(drawn, Axes) else drawn[0], size or "screen")
+            _fit_figure(drawn if isinstance(drawn, Axes) else drawn[0], size or "screen")
             return cast("R", drawn)
         finally:
-            _now.reset(token)
+            _current_size.reset(token)
 
     return wrapped
 
@@ -93,10 +93,10 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
 def refit(ax: Axes) -> None:
     """Fits a figure that we made to its new contents. Any other figure is left alone."""
     if (size := _size_of(ax)) is not None:
-        _fit(ax, size)
+        _fit_figure(ax, size)
 
 
-def _fit(ax: Axes, size: str) -> None:
+def _fit_figure(ax: Axes, size: str) -> None:
     figure = ax.get_figure(root=True)
     fit(figure, FORMATS[size].width_in)
     if isinstance(figure, TrueTypeFigure):

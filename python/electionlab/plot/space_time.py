@@ -41,10 +41,10 @@ Labels = Literal["auto", "all", "none"]
 
 # By default, all arrows are labelled only if at most this many are not routine. Otherwise the
 # labels would hide the picture, so each kind of message is labelled once.
-_MAX_LABELLED = 60
+_MAX_LABELLED_ARROWS = 60
 # How many arrows of one kind are tried before the kind is left to the legend.
 _MAX_TRIES = 12
-_SHARES = (0.5, 0.38, 0.62, 0.27, 0.73, 0.17, 0.83)
+_LABEL_PLACES = (0.5, 0.38, 0.62, 0.27, 0.73, 0.17, 0.83)
 
 
 @explained
@@ -114,7 +114,7 @@ def plot_space_time(
     wanted = timeline.chosen_kinds(trace, kinds)
     every = timeline.flights(trace)
     late = timeline.late_after_ms(every) if late_after_ms is None else float(late_after_ms)
-    seen = [f for f in every if f.kind in wanted and _visible(f, lanes)]
+    seen = [f for f in every if f.kind in wanted and _is_visible(f, lanes)]
 
     drawn = seen[:max_messages]
     said = timeline.message_labels(trace, drawn)
@@ -125,7 +125,7 @@ def plot_space_time(
     is_ours = ax is None
     ax = new_axes(ax, lanes, _lane_in(len(lanes.nodes)))
     draw_axes(ax, lanes)
-    notes = _zoom(ax, lanes, seen) if zoom else []
+    notes = _stretch_time_axis(ax, lanes, seen) if zoom else []
     cells = draw_logs(ax, lanes) if logs else []
     entries = draw_bars(ax, lanes)
     entries += _draw_messages(ax, lanes, drawn, said, late)
@@ -160,13 +160,13 @@ def plot_space_time(
     return ax
 
 
-def _zoom(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[str]:
+def _stretch_time_axis(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[str]:
     transits = [f.end_ms - f.sent_ms for f in seen if f.fate == "delivered"]
     factor = zoom_on_elections(ax, lanes, 1.5 * float(np.median(transits or [0.0])))
     return [f"time is stretched {factor}-fold during elections (yellow)"] if factor > 1 else []
 
 
-def _visible(f: Flight, lanes: Lanes) -> bool:
+def _is_visible(f: Flight, lanes: Lanes) -> bool:
     last = f.end_ms if math.isnan(f.handled_ms) else f.handled_ms
     ends = f.sender in lanes and f.receiver in lanes
     return ends and f.sent_ms <= lanes.end_ms and last >= lanes.start_ms
@@ -177,7 +177,7 @@ def _lane_in(lanes: int) -> float:
     return 0.82 if lanes <= 5 else 0.64 if lanes <= 12 else 0.3
 
 
-def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
+def _arrow_ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
     """Returns the two ends of a message's arrow, as (x0, y0, x1, y1).
 
     The arrow of a lost message ends before it reaches the receiver.
@@ -248,7 +248,7 @@ def _draw_kind(
         if not group:
             continue
         lines = LineCollection(
-            segments([_ends(f, lanes) for f in group]),
+            segments([_arrow_ends(f, lanes) for f in group]),
             colors=appearance.colour,
             linewidths=appearance.width * (1.0 if group is on_time else 1.3),
             linestyles=[dashes],
@@ -259,7 +259,7 @@ def _draw_kind(
         ax.add_collection(lines, autolim=False)
     arrived = [f for f in own if f.fate == "delivered"]
     if arrived:
-        ends = np.array([_ends(f, lanes) for f in arrived])
+        ends = np.array([_arrow_ends(f, lanes) for f in arrived])
         style.ArrowHeads(
             ax,
             ends[:, :2],
@@ -272,7 +272,10 @@ def _draw_kind(
         )
     waits = [f for f in arrived if f.handled_ms > f.end_ms]
     if waits:
-        queued = [(f.end_ms, _ends(f, lanes)[3], f.handled_ms, _ends(f, lanes)[3]) for f in waits]
+        queued = [
+            (f.end_ms, _arrow_ends(f, lanes)[3], f.handled_ms, _arrow_ends(f, lanes)[3])
+            for f in waits
+        ]
         lines = LineCollection(
             segments(queued), colors=appearance.colour, linestyles=":", linewidths=1.6, zorder=4
         )
@@ -282,7 +285,7 @@ def _draw_kind(
 
 def _answer_place(f: Flight, lanes: Lanes) -> tuple[float, float]:
     """Returns where on a reply's arrow its tick or cross is drawn."""
-    x0, y0, x1, y1 = _ends(f, lanes)
+    x0, y0, x1, y1 = _arrow_ends(f, lanes)
     # Stay less than one lane away from the sender, so that the mark never lies on another lane.
     way = 0.4 / max(abs(y1 - y0), 0.6)
     # The arrow of a reply that is still in flight may leave the diagram.
@@ -294,7 +297,7 @@ def _answer_place(f: Flight, lanes: Lanes) -> tuple[float, float]:
 def _draw_losses(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
     entries = []
     for reason, (marker, _) in style.LOSSES.items():
-        places = [_ends(f, lanes)[2:] for f in seen if f.fate == reason]
+        places = [_arrow_ends(f, lanes)[2:] for f in seen if f.fate == reason]
         if not places:
             continue
         x, y = zip(*places, strict=True)
@@ -317,7 +320,7 @@ def _room_of(
     """Returns the map of everything that is drawn so far."""
     room = Room(ax)
     for f in seen:
-        start, end = room.points(_ends(f, lanes))
+        start, end = room.points(_arrow_ends(f, lanes))
         room.take_line(start, end, FAINT if said[f.message].sign in style.ROUTINE else LINE)
     for collection in ax.collections:
         gid = str(collection.get_gid())
@@ -400,13 +403,13 @@ def _write_labels(
     broadcasts: dict[tuple[int, float, MessageLabel], list[Flight]] = {}
     for f in seen:
         broadcasts.setdefault((f.sender, f.sent_ms, said[f.message]), []).append(f)
-    few = sum(said[f.message].sign not in style.ROUTINE for f in seen) <= _MAX_LABELLED
+    few = sum(said[f.message].sign not in style.ROUTINE for f in seen) <= _MAX_LABELLED_ARROWS
 
     def write(label: MessageLabel, arrows: Sequence[Flight], crossing: float) -> bool:
         text = style.plain(label.text, longest=24)
         width = width_of(text)
-        lines = [room.points(_ends(f, lanes)) for f in arrows[:_MAX_TRIES]]
-        places = [place for a, b in lines for place in beside(a, b, width, _SHARES)]
+        lines = [room.points(_arrow_ends(f, lanes)) for f in arrows[:_MAX_TRIES]]
+        places = [place for a, b in lines for place in beside(a, b, width, _LABEL_PLACES)]
         if label.sign not in style.ROUTINE:
             slanted = [place for a, b in lines for place in along(a, b, width)]
             # Long level text touches a flat arrow only with a corner, and might belong to another.

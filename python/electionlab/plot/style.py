@@ -52,7 +52,7 @@ CAPTION_LETTERS_PER_IN = 17.0
 LEGEND_WIDTH_IN = 2.2
 # The right margin, in inches, of a figure whose legend is below the axes.
 RIGHT_IN = 0.12
-_CAPTION: dict[str, Any] = {"fontsize": FONT_SIZE, "color": "#555555"}
+_CAPTION_STYLE: dict[str, Any] = {"fontsize": FONT_SIZE, "color": "#555555"}
 
 
 #: For each reason why a message can be lost, the (marker, legend text) to show in plots.
@@ -77,7 +77,7 @@ ANSWERS: dict[bool, tuple[str, str, Any]] = {
 }
 
 
-def _bars() -> Path:
+def _pause_marker() -> Path:
     left = [(-0.6, -1.0), (-0.15, -1.0), (-0.15, 1.0), (-0.6, 1.0), (-0.6, -1.0)]
     right = [(-x, y) for x, y in left]
     codes = [Path.MOVETO, Path.LINETO, Path.LINETO, Path.LINETO, Path.CLOSEPOLY]
@@ -106,7 +106,7 @@ MARKS: dict[str, MarkStyle] = {
     "crash": MarkStyle("X", 9.0, BLACK, "crash"),
     "restart": MarkStyle(">", 7.5, BLACK, "restart"),
     "restart_lost_disk": MarkStyle(">", 7.5, "#FFFFFF", "restart, disk lost"),
-    "pause": MarkStyle(_bars(), 8.0, BLACK, "pause"),
+    "pause": MarkStyle(_pause_marker(), 8.0, BLACK, "pause"),
     "resume": MarkStyle(_bar_and_triangle(), 8.0, BLACK, "resume"),
     "violation": MarkStyle("v", 9.0, VERMILLION, "invariant violated"),
 }
@@ -196,11 +196,11 @@ def write_title(
         look = {"fontsize": FONT_SIZE + 2, "weight": "bold", "color": plt.rcParams["text.color"]}
         letters = 12.2
         if small:
-            look = {**_CAPTION, "fontsize": small}
+            look = {**_CAPTION_STYLE, "fontsize": small}
             letters = CAPTION_LETTERS_PER_IN * FONT_SIZE / small
         title = Axes.set_title(
             ax,
-            _wrapped(ax, text, letters),
+            _wrap_to_axes(ax, text, letters),
             loc="left",
             parse_math=False,
             pad=18.0 if occupied else 8.0,
@@ -209,7 +209,7 @@ def write_title(
         # Matplotlib has three titles, and would print its default, the centred one, over ours.
         vars(ax)["set_title"] = functools.partial(_replace_title, ax, title)
     if caption is not None:
-        _write_caption(ax, title, _wrapped(ax, caption, CAPTION_LETTERS_PER_IN))
+        _write_caption(ax, title, _wrap_to_axes(ax, caption, CAPTION_LETTERS_PER_IN))
 
 
 def _replace_title(ax: Axes, ours: Text, *args: Any, **options: Any) -> Text:
@@ -245,14 +245,14 @@ def _write_caption(ax: Axes, title: Text, caption: str) -> None:
             gid="caption",
             parse_math=False,
             annotation_clip=False,
-            **_CAPTION,
+            **_CAPTION_STYLE,
         )
 
 
 def write_note(ax: Axes, text: str) -> None:
     """Writes a small note below the label of the x axis."""
     ax.annotate(
-        _wrapped(ax, text, CAPTION_LETTERS_PER_IN),
+        _wrap_to_axes(ax, text, CAPTION_LETTERS_PER_IN),
         (0, 0),
         xycoords=(ax.transAxes, ax.xaxis.label),
         xytext=(0, -6),
@@ -261,11 +261,11 @@ def write_note(ax: Axes, text: str) -> None:
         gid="note",
         parse_math=False,
         annotation_clip=False,
-        **_CAPTION,
+        **_CAPTION_STYLE,
     )
 
 
-def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
+def _wrap_to_axes(ax: Axes, text: str, letters_per_in: float) -> str:
     """Breaks text into lines that are no wider than the axes."""
     letters = max(int(ax.bbox.width / ax.figure.dpi * letters_per_in), 30)
     lines = [
@@ -329,14 +329,14 @@ def show_legend(
     if not entries:
         return None
     columns = columns or sizes.current().columns
-    legend = _legend(ax, entries, columns)
+    legend = _make_legend(ax, entries, columns)
     figure = ax.get_figure(root=True)
     while columns > 1 and figure is not None:
         available = figure.bbox.width - ax.bbox.x0 - EDGE_IN * figure.dpi
         if legend.get_window_extent().width <= available:
             break
         columns -= 1
-        legend = _legend(ax, entries, columns)
+        legend = _make_legend(ax, entries, columns)
     if title:
         legend.set_title(escaped(title))
         legend.get_title().set_fontsize(FONT_SIZE)
@@ -345,7 +345,7 @@ def show_legend(
     return legend
 
 
-def _legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Legend:
+def _make_legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Legend:
     """Creates a legend below the axes, or to their right if ``columns`` is 0."""
     taken = [patch.get_window_extent().x1 for patch in ax.patches if patch.get_gid() == MARGIN]
     right = (max([ax.bbox.x1, *taken]) - ax.bbox.x0) / ax.bbox.width
@@ -451,7 +451,7 @@ def epoch_entry(word: str) -> tuple[Artist, str]:
 
 # --- arrows ---------------------------------------------------------------------------------------
 
-_HEAD = Path(
+_ARROW_HEAD = Path(
     [(0.0, 0.0), (-1.0, 0.38), (-0.75, 0.0), (-1.0, -0.38), (0.0, 0.0)],
     [Path.MOVETO, Path.LINETO, Path.LINETO, Path.LINETO, Path.CLOSEPOLY],
 )
@@ -477,7 +477,7 @@ class ArrowHeads(PathCollection):
         size: float = 6.0,
         **options: Any,
     ) -> None:
-        super().__init__([_HEAD], offsets=tips, offset_transform=ax.transData, **options)
+        super().__init__([_ARROW_HEAD], offsets=tips, offset_transform=ax.transData, **options)
         self.set_transform(IdentityTransform())
         self._tails, self._size = tails, size
         ax.add_collection(self, autolim=False)

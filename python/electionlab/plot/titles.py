@@ -11,7 +11,12 @@ from electionlab.plot import style
 from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
-_VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resume": "resumes"}
+_FAULT_VERBS = {
+    "crash": "crashes",
+    "pause": "is paused",
+    "restart": "restarts",
+    "resume": "resumes",
+}
 
 
 @dataclasses.dataclass
@@ -52,18 +57,18 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
         return "Nothing has happened yet"
     end_ms = min(end_ms, trace.end_ms)
     if start_ms > end_ms:
-        return f"The run ends at {_ms(end_ms)}"
-    periods = [period for period in _periods(trace, end_ms) if period.end_ms >= start_ms]
+        return f"The run ends at {_format_ms(end_ms)}"
+    periods = [period for period in _leader_periods(trace, end_ms) if period.end_ms >= start_ms]
     marks = [mark for mark in timeline.marks(trace) if start_ms <= mark.at_ms <= end_ms]
     labels = trace.labels
     faults = sorted(
         [
-            (m.at_ms, f"node {labels[m.node - 1]} {_VERBS[m.kind]}")
+            (m.at_ms, f"node {labels[m.node - 1]} {_FAULT_VERBS[m.kind]}")
             for m in marks
-            if m.kind in _VERBS
+            if m.kind in _FAULT_VERBS
         ]
         + [
-            (cut.start_ms, _cut(cut, trace.nodes))
+            (cut.start_ms, _describe_cut(cut, trace.nodes))
             for cut in timeline.cut_spans(trace)
             if start_ms <= cut.start_ms <= end_ms
         ]
@@ -74,11 +79,11 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
     if splits:
         worst = max(splits, key=lambda period: period.end_ms - period.start_ms)
         cause = [fault for fault in faults if fault[0] <= worst.start_ms][-1:]
-        until = "on" if worst is periods[-1] else f"to {_ms(worst.end_ms)}"
-        outcome = f"{who_leads(worst.leaders)} from {_ms(worst.start_ms)} {until}"
+        until = "on" if worst is periods[-1] else f"to {_format_ms(worst.end_ms)}"
+        outcome = f"{who_leads(worst.leaders)} from {_format_ms(worst.start_ms)} {until}"
     elif broken:
         cause = [fault for fault in faults if fault[0] <= broken[0].at_ms][-1:]
-        outcome = f"an invariant is violated at {_ms(broken[0].at_ms)}"
+        outcome = f"an invariant is violated at {_format_ms(broken[0].at_ms)}"
     elif len(elected) > 2:
         cause = []
         outcome = f"a leader takes over {len(elected)} times; in the end "
@@ -87,37 +92,41 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
         losses = {period.end_ms for period in periods if period.leaders}
         before = [fault for fault in faults if fault[0] <= periods[-1].start_ms]
         cause = [fault for fault in faults if fault[0] in losses][-1:] or before[-1:] or faults[:1]
-        outcome = _ending(periods[-1], cause[0][0] if cause else None, start_ms)
-    return capitalized("; ".join([*(f"{what} at {_ms(at)}" for at, what in cause), outcome]))
+        outcome = _describe_ending(periods[-1], cause[0][0] if cause else None, start_ms)
+    return capitalized("; ".join([*(f"{what} at {_format_ms(at)}" for at, what in cause), outcome]))
 
 
-def _ms(value: float) -> str:
+def _format_ms(value: float) -> str:
     return f"{style.digits(value)} ms"
 
 
-def _cut(cut: timeline.CutSpan, members: int) -> str:
+def _describe_cut(cut: timeline.CutSpan, members: int) -> str:
     if timeline.groups_of(cut.links, members):
         return "the network splits"
     return "a link is cut" if len(set(map(frozenset, cut.links))) == 1 else "links are cut"
 
 
-def _ending(last: _Period, fault_ms: float | None, start_ms: float) -> str:
+def _describe_ending(last: _Period, fault_ms: float | None, start_ms: float) -> str:
     if not last.leaders:
-        return f"there is no leader at {_ms(last.end_ms)}"
+        return f"there is no leader at {_format_ms(last.end_ms)}"
     leader = f"node {last.leaders[0]}"
     if last.start_ms <= (start_ms if fault_ms is None else fault_ms):
         if last.start_ms == fault_ms:
             return f"{leader} leads from then on"
         return f"{leader} remains the leader"
     if fault_ms is None:
-        agreed = "" if last.agreed_ms is None else f"; by {_ms(last.agreed_ms)} everyone follows it"
-        return f"{leader} becomes leader at {_ms(last.start_ms)}{agreed}"
+        agreed = (
+            ""
+            if last.agreed_ms is None
+            else f"; by {_format_ms(last.agreed_ms)} everyone follows it"
+        )
+        return f"{leader} becomes leader at {_format_ms(last.start_ms)}{agreed}"
     if last.agreed_ms is None:
-        return f"{_ms(last.start_ms - fault_ms)} later {leader} becomes leader"
-    return f"{_ms(last.agreed_ms - fault_ms)} later everyone follows {leader}"
+        return f"{_format_ms(last.start_ms - fault_ms)} later {leader} becomes leader"
+    return f"{_format_ms(last.agreed_ms - fault_ms)} later everyone follows {leader}"
 
 
-def _periods(trace: Trace, end_ms: float) -> list[_Period]:
+def _leader_periods(trace: Trace, end_ms: float) -> list[_Period]:
     c, roles, labels = trace.columns, trace.roles, trace.labels
     rows = (c["kind"] == trace.row_kinds.index("view")) & (c["time_ns"] / 1e6 <= end_ms)
     columns = (c[name][rows].tolist() for name in ("time_ns", "node", "role", "leader"))
