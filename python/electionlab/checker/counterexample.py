@@ -114,7 +114,7 @@ class ReplayedRun:
         self.name = name
         self.steps = steps
 
-    def _start(self) -> Cluster:
+    def _new_cluster(self) -> Cluster:
         """Returns a new cluster in the state from which the steps are replayed."""
         raise NotImplementedError
 
@@ -131,7 +131,7 @@ class ReplayedRun:
     def __str__(self) -> str:
         lines = [f"{self.name}, {in_steps(len(self))}:"]
         try:
-            descriptions, remark = self._descriptions(), []
+            descriptions, remark = self._step_descriptions(), []
         except _ClockError as error:
             descriptions, remark = [[in_words(step)] for step in self.steps], [str(error)]
         for number, reasons in enumerate(descriptions, 1):
@@ -140,9 +140,9 @@ class ReplayedRun:
 
     def notes(self) -> list[list[str]]:
         """Returns the reasons that the nodes gave for their decisions, as one list per step."""
-        return [reasons[1:] for reasons in self._descriptions()]
+        return [reasons[1:] for reasons in self._step_descriptions()]
 
-    def _descriptions(self) -> list[list[str]]:
+    def _step_descriptions(self) -> list[list[str]]:
         """Returns one list of strings per step.
 
         The first string describes the step. The others are the reasons that the node gave.
@@ -169,7 +169,7 @@ class ReplayedRun:
 
         Item i of the list is the number of events that the cluster had processed after i steps.
         """
-        cluster = self._start()
+        cluster = self._new_cluster()
         events = [cluster.event_count]
         for number, step in enumerate(self.steps[:last]):
             # Advance the clock to the time of this step. Do not advance it for a step that starts a
@@ -269,7 +269,7 @@ class Run(ReplayedRun):
         # Leave out the user's predicate, because it may be a lambda, which cannot be pickled.
         return self.__dict__ | {"_is_reached": None}
 
-    def _start(self) -> Cluster:
+    def _new_cluster(self) -> Cluster:
         def machine(rate: float) -> Machine:
             return Machine(
                 timer_lateness_ms=NEVER_MS,
@@ -288,7 +288,7 @@ class Run(ReplayedRun):
         )
         config["stopped_clocks"] = self.stopped_clocks
         config["fixed_draws"] = self._fixed_draws
-        config["draws"] = _draws(self.steps)
+        config["draws"] = _recorded_draws(self.steps)
         cluster = Cluster.__new__(Cluster)
         cluster._start(self._protocol, config, True)
         if not any(step["step"] == "start" for step in self.steps):
@@ -311,13 +311,15 @@ class Run(ReplayedRun):
             cluster, events = super()._replay(last)
         except ValueError as error:
             raise _ClockError from error
-        if last < len(self.states) and _views(state_of(cluster)) != _views(self.states[last]):
+        if last < len(self.states) and _node_views(state_of(cluster)) != _node_views(
+            self.states[last]
+        ):
             raise _ClockError
         return cluster, events
 
     def and_then(self, steps: Sequence[dict[str, Any]]) -> Run:
         """Returns this run extended by more steps."""
-        return self._like(self._protocol, [*self.steps, *steps])
+        return self._with_steps(self._protocol, [*self.steps, *steps])
 
     def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
         """Replays this run's steps with another protocol, and stops at the first impossible step.
@@ -336,9 +338,9 @@ class Run(ReplayedRun):
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
         # `begun` serves only to create the other protocol's cluster. It needs all of this run's
-        # steps, because `_start` reproduces the random choices in those steps.
+        # steps, because `_new_cluster` reproduces the random choices in those steps.
         begun.steps = self.steps
-        here, there = self._start(), begun._start()
+        here, there = self._new_cluster(), begun._new_cluster()
         other.states.append(state_of(there))
         ends = [0]
 
@@ -350,10 +352,10 @@ class Run(ReplayedRun):
         for number, step in enumerate(self.steps):
             if self._tick_ms is not None and step["step"] in ("fire", "tick"):
                 if step["step"] == "tick":
-                    while (timer := next(_due_only_there(here, there), None)) is not None:
+                    while (timer := next(_fire_extra_timers(here, there), None)) is not None:
                         apply(timer)
                     ends[-1] = len(other.steps)
-                if not _in_time(step, here, there):
+                if not _can_replay_in_time(step, here, there):
                     break
             here.run(until=self._time_of(number))
             there.run(until=self._time_of(number))
@@ -366,7 +368,7 @@ class Run(ReplayedRun):
                 take(here, step, self._network, alike=self._is_approximate)
         return other, ends
 
-    def _like(self, protocol: Protocol | UserProtocol, steps: list[dict[str, Any]]) -> Run:
+    def _with_steps(self, protocol: Protocol | UserProtocol, steps: list[dict[str, Any]]) -> Run:
         run = copy.copy(self)
         run._protocol, run.steps = protocol, steps
         cluster, events = run._replay(len(steps))
@@ -377,11 +379,11 @@ class Run(ReplayedRun):
         return run
 
 
-def _views(state: CheckedState) -> list[tuple[Any, ...]]:
+def _node_views(state: CheckedState) -> list[tuple[Any, ...]]:
     return [(node.role, node.leader, node.epoch) for node in state.nodes if node.role != "down"]
 
 
-def _draws(steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def _recorded_draws(steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Lists the random choices recorded in ``steps``, so that the simulator makes the same ones."""
     crashes: Counter[Any] = Counter()
     drawn: Counter[Any] = Counter()
@@ -471,7 +473,7 @@ def _due_ms(cluster: Cluster) -> dict[tuple[Label, str], float]:
     }
 
 
-def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
+def _fire_extra_timers(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
     """Yields a "fire" step for each timer that is due in ``there`` but not set in ``here``.
 
     ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
@@ -483,7 +485,7 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
             yield {"step": "fire", "node": node, "timer": timer}
 
 
-def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
+def _can_replay_in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
     """Whether a "fire" or "tick" step can also be replayed with another protocol.
 
     ``here`` is the cluster that replays the original run. ``there`` is the cluster that replays the
@@ -499,7 +501,7 @@ def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
     return all(due_here.get(timer, math.inf) <= there.now for timer in late)
 
 
-def _in_flight(
+def _find_in_flight(
     cluster: Cluster, message: Mapping[str, Any], *, alike: bool, newest: bool
 ) -> PendingEvent | None:
     """Returns the in-flight message that matches ``message``, or None if there is none.
@@ -574,7 +576,7 @@ def take(
     node: Any = step.get("node")
     taken = dict(step)
     if "message" in step:
-        pending = _in_flight(cluster, step["message"], alike=alike, newest=newest)
+        pending = _find_in_flight(cluster, step["message"], alike=alike, newest=newest)
         if pending is None:
             raise ValueError(f"step={in_words(step)!r}: there is no such message in flight")
         taken["message"] = dict(step["message"], fields=pending.fields)
@@ -619,6 +621,15 @@ def take(
 
 
 __all__: Sequence[str] = [
-    "NEVER_MS", "STEP_MS", "CheckedNode", "CheckedState", "ReplayedRun", "Run", "in_steps",
-    "in_words", "state_of", "take", "words",
-]  # fmt: skip
+    "NEVER_MS",
+    "STEP_MS",
+    "CheckedNode",
+    "CheckedState",
+    "ReplayedRun",
+    "Run",
+    "in_steps",
+    "in_words",
+    "state_of",
+    "take",
+    "words",
+]

@@ -314,7 +314,9 @@ class Matrix:
                     "depth": c.result.depth,
                     "exhausted": c.result.exhausted,
                     "proved": c.result.proved,
-                    "delay_ms": "any" if c.timing is None else _span(c.timing.one_way_delay_ms),
+                    "delay_ms": "any"
+                    if c.timing is None
+                    else _format_span(c.timing.one_way_delay_ms),
                     "tick_ms": float("nan") if c.timing is None else c.timing.tick_ms,
                     "seconds": c.result.seconds,
                 }
@@ -346,11 +348,13 @@ class Matrix:
         lines: list[str] = []
         for invariant in dict.fromkeys(cell.invariant for cell in self.cells):
             asked = [cell for cell in self.cells if cell.invariant == invariant]
-            lines += ["", f"{invariant.replace('_', ' '):<20}" + _columns(titles)]
+            lines += ["", f"{invariant.replace('_', ' '):<20}" + _join_columns(titles)]
             for row in dict.fromkeys(cell.row for cell in asked):
                 own = {CONDITIONS[c.condition].title: c.short for c in asked if c.row == row}
                 name = next(c.protocol.name for c in asked if c.row == row)
-                lines.append(f"{name:<20}" + _columns([own.get(t, "") for t in titles], titles))
+                lines.append(
+                    f"{name:<20}" + _join_columns([own.get(t, "") for t in titles], titles)
+                )
         notes: dict[tuple[str, str, str], list[str]] = {}
         for c in self.cells:
             if c.verdict != "violated":
@@ -375,16 +379,16 @@ class Matrix:
         return str(self.table().to_html())
 
 
-def _columns(texts: Sequence[str], titles: Sequence[str] | None = None) -> str:
+def _join_columns(texts: Sequence[str], titles: Sequence[str] | None = None) -> str:
     wide = [max(len(title), len("breaks: 99")) for title in titles or texts]
     return "".join(f"  {text:<{width}}" for text, width in zip(texts, wide, strict=True))
 
 
-def _span(ms: float | tuple[float, float]) -> str:
+def _format_span(ms: float | tuple[float, float]) -> str:
     return f"{ms[0]:g} to {ms[1]:g}" if isinstance(ms, tuple) else f"{ms:g}"
 
 
-def _chosen(name: str, given: Sequence[str] | None, known: Sequence[str]) -> list[str]:
+def _chosen_names(name: str, given: Sequence[str] | None, known: Sequence[str]) -> list[str]:
     if isinstance(given, str):
         given = [given]
     for one in given or ():
@@ -423,9 +427,9 @@ def matrix(
     """
     cells = []
     with search_progress(progress) as on_progress:
-        for name in _chosen("rows", rows, list(ROWS)):
-            for condition in _chosen("conditions", conditions, list(CONDITIONS)):
-                cell = _cell(name, CONDITIONS[condition], states, threads, on_progress)
+        for name in _chosen_names("rows", rows, list(ROWS)):
+            for condition in _chosen_names("conditions", conditions, list(CONDITIONS)):
+                cell = _check_cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
                 # If the user interrupted the model checker, skip the remaining checks and return
                 # the results so far, including the unfinished one.
@@ -434,7 +438,7 @@ def matrix(
     return Matrix(cells)
 
 
-def _cell(
+def _check_cell(
     name: str,
     condition: Condition,
     states: int,

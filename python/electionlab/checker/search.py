@@ -200,7 +200,7 @@ class CheckResult:
         result = report.result()
         self.protocol = protocol
         self.widened = False
-        self._earlier: list[CheckResult] = []
+        self._earlier_searches: list[CheckResult] = []
         self.invariants: list[str] = result["invariants"]
         self.states: int = result["states"]
         self.transitions: int = result["transitions"]
@@ -221,7 +221,7 @@ class CheckResult:
 
         def run(name: str, steps: list[dict[str, Any]], number: int, of: str) -> Run:
             states = [CheckedState(*state) for state in report.states(number, of)]
-            found = _run(name, protocol, steps, states, request, result)
+            found = _make_run(name, protocol, steps, states, request, result)
             found._is_reached = conditions.reached_by(name, of)
             return found
 
@@ -239,9 +239,9 @@ class CheckResult:
         }
         self._request = request
 
-    def _follows(self, earlier: Sequence[CheckResult]) -> None:
+    def _take_over_searches(self, earlier: Sequence[CheckResult]) -> None:
         """Makes this the result of a series of searches, and keeps what the earlier ones found."""
-        self.widened, self._earlier = True, list(earlier)
+        self.widened, self._earlier_searches = True, list(earlier)
         for before in earlier[-1:]:
             known = {run.name for run in before.counterexamples}
             new = [run for run in self.counterexamples if run.name not in known]
@@ -271,7 +271,7 @@ class CheckResult:
     @property
     def searches(self) -> list[CheckResult]:
         """The result of each search that the check ran, in order. The last one is this result."""
-        return [*self._earlier, self]
+        return [*self._earlier_searches, self]
 
     @property
     def not_tried(self) -> list[str]:
@@ -397,7 +397,7 @@ class _Conditions(NamedTuple):
         return None
 
 
-def _named(
+def _named_predicates(
     name: str, predicates: Any, of: str = "a CheckedState"
 ) -> list[tuple[str, Callable[..., bool]]]:
     if predicates is None:
@@ -438,7 +438,7 @@ def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
     return ask
 
 
-def _run(
+def _make_run(
     name: str,
     protocol: Protocol | UserProtocol,
     steps: list[dict[str, Any]],
@@ -475,7 +475,7 @@ def _has_time(described: Any) -> bool:
     return isinstance(described, list) and any(map(_has_time, described))
 
 
-def _request(
+def _make_request(
     protocol: Any,
     faults: Budget | None,
     bounds: Bounds | None,
@@ -508,7 +508,9 @@ def _request(
     family = budget["partition_family"]
     if family is not None:
         try:
-            budget["partition_family"] = [[_group(group) for group in split] for split in family]
+            budget["partition_family"] = [
+                [_sorted_labels(group) for group in split] for split in family
+            ]
         except TypeError:
             raise ValueError(
                 f"partition_family={family!r}: must be a list such as [[{{1}}, {{2, 3}}]]"
@@ -517,20 +519,20 @@ def _request(
         "network": network,
         "faults": budget,
         "bounds": dataclasses.asdict(bounds or Bounds()),
-        "timing": None if timing is None else _timing(timing),
+        "timing": None if timing is None else _timing_entries(timing),
         "initial_leader": label_of(initial_leader),
-        "commands": _commands(commands),
+        "commands": _command_entries(commands),
         "options": options_by_node(options),
     }
 
 
-def _group(nodes: Iterable[Any]) -> list[Any]:
+def _sorted_labels(nodes: Iterable[Any]) -> list[Any]:
     if isinstance(nodes, str):
         raise TypeError  # a name is iterable, but its letters are not nodes
     return sorted(map(label_of, nodes), key=lambda label: (isinstance(label, str), label))
 
 
-def _timing(timing: Timing) -> dict[str, Any]:
+def _timing_entries(timing: Timing) -> dict[str, Any]:
     if not isinstance(timing.rates, (Mapping, type(None))):
         raise ValueError(f"timing.rates={timing.rates!r}: must be a dict {{node: rate}}")
     rates = [[label_of(node), rate] for node, rate in (timing.rates or {}).items()]
@@ -547,18 +549,18 @@ class _HiddenMessages:
     def __init__(self, reduction: str) -> None:
         self._reduction = reduction
 
-    def _refuse(self, *_: object) -> Any:
+    def _refuse_reading(self, *_: object) -> Any:
         raise ValueError(
             f"reduction={self._reduction!r}: must be 'none' if a predicate reads state.messages"
         )
 
-    __iter__ = __len__ = __getitem__ = __eq__ = __hash__ = _refuse
+    __iter__ = __len__ = __getitem__ = __eq__ = __hash__ = _refuse_reading
 
     def hide_from(self, ask: Callable[..., bool]) -> Callable[..., bool]:
         return lambda *states: ask(*((nodes, self, cut) for nodes, _, cut in states))
 
 
-def _explore(
+def _explore_states(
     protocol: Protocol | UserProtocol,
     request: dict[str, Any],
     conditions: _Conditions,
@@ -574,7 +576,7 @@ def _explore(
         # The engine evaluates all of a protocol's invariants or none, but one that was not asked
         # for may be slow or need the history.
         own = protocol.invariants.items()
-        protocol = protocol._variant(
+        protocol = protocol._copy_with(
             invariants={name: holds if name in asked else lambda _: True for name, holds in own}
         )
     return _core.CheckReport(
@@ -599,14 +601,14 @@ def _promises_nothing(protocol: Protocol | UserProtocol) -> bool:
     return not any(protocol.about[name] for name in ("epochs", "invariants", "properties"))
 
 
-def _raise(failure: Any, result: CheckResult | EventualResult) -> None:
+def _raise_failure(failure: Any, result: CheckResult | EventualResult) -> None:
     if failure is not None and not isinstance(failure, KeyboardInterrupt):
         raise CheckError(f"{type(failure).__name__}: {failure}", result) from (
             failure if isinstance(failure, BaseException) else None
         )
 
 
-def _commands(commands: Iterable[Action]) -> list[dict[str, Any]]:
+def _command_entries(commands: Iterable[Action]) -> list[dict[str, Any]]:
     given = []
     if isinstance(commands, (str, Mapping)) or not isinstance(commands, Iterable):
         raise ValueError(
@@ -732,12 +734,14 @@ def check(
     names = None if invariants is None else [i for i in invariants if isinstance(i, str)]
     functions = [i for i in invariants or () if not isinstance(i, str)]
     conditions = _Conditions(
-        _named("invariants", titled or functions),
-        _named("sometimes", sometimes),
-        _named("between", between, "two CheckedStates"),
+        _named_predicates("invariants", titled or functions),
+        _named_predicates("sometimes", sometimes),
+        _named_predicates("between", between, "two CheckedStates"),
     )
     threads = 0 if threads is None else whole_number("threads", threads, 1, 256)
-    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
+    request = _make_request(
+        protocol, faults, bounds, timing, network, commands, initial_leader, options
+    )
     if names is None and not any(conditions) and _promises_nothing(protocol):
         names = ["one_leader_at_a_time"]
     widens = bounds is None and search == "breadth" and not truth("exact", exact)
@@ -760,9 +764,9 @@ def check(
     }
 
     def run_search(request: dict[str, Any], on_progress: SearchCallback | None) -> CheckResult:
-        report = _explore(protocol, request, conditions, on_progress)
+        report = _explore_states(protocol, request, conditions, on_progress)
         result = CheckResult(protocol, report, request, conditions)
-        _raise(report.result()["failure"], result)
+        _raise_failure(report.result()["failure"], result)
         return result
 
     with search_progress(progress) as on_progress:
@@ -815,11 +819,11 @@ class EventualResult:
         self.prefix: Run | None = None
         self.cycle: list[dict[str, Any]] | None = result["cycle"]
         self.shift: int = result["shift"]
-        self._unrolled: Callable[[int], Any] | None = report.unrolled
+        self._unroll_cycle: Callable[[int], Any] | None = report.unrolled
         if self.cycle is not None:
             states = [CheckedState(*state) for state in report.states(0, "prefix")]
             name = f"never {goal}"
-            self.prefix = _run(name, protocol, result["prefix"], states, request, result)
+            self.prefix = _make_run(name, protocol, result["prefix"], states, request, result)
             self.prefix._misses_a_goal = True
 
     @property
@@ -842,8 +846,8 @@ class EventualResult:
         return self.run() if self.violated else None
 
     def __getstate__(self) -> dict[str, Any]:
-        # Leave out `_unrolled`. It is a method of a C++ object, so it cannot be pickled.
-        return self.__dict__ | {"_unrolled": None}
+        # Leave out `_unroll_cycle`. It is a method of a C++ object, so it cannot be pickled.
+        return self.__dict__ | {"_unroll_cycle": None}
 
     def __repr__(self) -> str:
         return f"<EventualResult {self.verdict}, {self.states} states>"
@@ -855,11 +859,11 @@ class EventualResult:
             ValueError: No such run was found, or `rounds` is out of range.
         """
         rounds = whole_number("rounds", rounds, 0, 1000)
-        if self._unrolled is None:
+        if self._unroll_cycle is None:
             raise ValueError("result: was pickled, so it has only its prefix and its cycle")
         if self.prefix is None:
             raise ValueError(f"rounds={rounds}: there is no run to show ({self.verdict})")
-        steps, states = self._unrolled(rounds)
+        steps, states = self._unroll_cycle(rounds)
         run = copy.copy(self.prefix)
         run.steps, run.states = steps, [CheckedState(*state) for state in states]
         return run
@@ -939,15 +943,17 @@ def check_eventually(
     """
     if not callable(goal):
         raise ValueError(f"goal={goal!r}: must be a function of a CheckedState")
-    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
+    request = _make_request(
+        protocol, faults, bounds, timing, network, commands, initial_leader, options
+    )
     request["invariants"] = []
     name = getattr(goal, "__name__", "the goal")
     with search_progress(progress) as on_progress:
-        report = _explore(
+        report = _explore_states(
             protocol, request, _Conditions(), on_progress, (name, _checked_predicate(goal))
         )
     result = EventualResult(protocol, name, report, request)
-    _raise(report.result(liveness=True)["failure"], result)
+    _raise_failure(report.result(liveness=True)["failure"], result)
     return result
 
 

@@ -60,15 +60,15 @@ class ShrunkRun(ReplayedRun):
         self, name: str, steps: list[Step], start: Cluster, steps_before: int, replays: int
     ) -> None:
         super().__init__(name, steps)
-        self._first = start
+        self._initial_cluster = start
         self.steps_before = steps_before
         self.replays = replays
 
     def __repr__(self) -> str:
         return f"<Run to {self.name} in {in_steps(len(self))}, shrunk from {self.steps_before}>"
 
-    def _start(self) -> Cluster:
-        return self._first.fork()
+    def _new_cluster(self) -> Cluster:
+        return self._initial_cluster.fork()
 
     def _time_of(self, number: int) -> float:
         return float(self.steps[number]["at_ms"])
@@ -323,7 +323,7 @@ def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> 
             reached = run._is_reached
             watch = watch_for(run.name) if reached is None else _watch_states(reached)
             cause = "the run was pickled without its predicate, or that depends on time"
-            return _shrunk(run.name, steps, Trials(start, watch), start, len(run), cause)
+            return _shrink_steps(run.name, steps, Trials(start, watch), start, len(run), cause)
         run = run.cluster()
     if not isinstance(run, (Trace, Cluster)):
         raise ValueError(
@@ -359,10 +359,10 @@ def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> 
     before = [step for step in steps_of(cluster) if step["event"] <= last]
     trials = Trials(by_hand(cluster, record=False), watch)
     cause = "the violation depends on something else, such as write delays or a link"
-    return _shrunk(name, before, trials, by_hand(cluster, record=True), len(before), cause)
+    return _shrink_steps(name, before, trials, by_hand(cluster, record=True), len(before), cause)
 
 
-def _shrunk(
+def _shrink_steps(
     name: str, before: list[Step], trials: Trials, start: Cluster, length: int, cause: str
 ) -> ShrunkRun:
     """Shrinks the steps ``before``. If they break nothing, the error names ``cause``."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 MAX_WORK = 20_000_000
 #: One search may do this part of the work. An infinite state space therefore leaves work for the
 #: searches with more faults, and the memory that the states need stays small.
-_SHARE = 1 / 4
+_WORK_SHARE = 1 / 4
 
 
 class _Level(NamedTuple):
@@ -45,9 +45,9 @@ _LEVELS = (
     _Level(elections=5, copies=3, crashes=2, duplicates=1),
     _Level(elections=None, copies=None, crashes=2, duplicates=1),
 )
-_WIDENED = ("elections", "copies")
+_WIDENED_BOUNDS = ("elections", "copies")
 #: The limits that end a search before it has seen every state within its other bounds.
-_RESOURCES = ("work", "states", "seconds", "memory")
+_RESOURCE_LIMITS = ("work", "states", "seconds", "memory")
 
 
 class Prices(NamedTuple):
@@ -80,16 +80,16 @@ def can_reduce(request: Mapping[str, Any]) -> bool:
     )
 
 
-class _Meter:
+class _WorkMeter:
     """Counts the work of one search through its progress callback, and stops it at a limit."""
 
     #: The callback itself is work too, which matters if each depth has only a few states.
-    _CALL = 50
+    _CALL_PRICE = 50
 
     def __init__(
         self, prices: Prices, limit: float, states_before: int, on_progress: SearchCallback | None
     ) -> None:
-        self._prices, self._limit = prices._asdict(), limit
+        self._prices, self._max_work = prices._asdict(), limit
         self._states_before, self._on_progress = states_before, on_progress
         self._calls = 0
         self.work = 0.0
@@ -97,22 +97,22 @@ class _Meter:
 
     def __call__(self, progress: dict[str, Any]) -> bool:
         self._calls += 1
-        self.work = self._CALL * self._calls
+        self.work = self._CALL_PRICE * self._calls
         self.work += sum(price * progress[name] for name, price in self._prices.items())
         if self._on_progress is not None:
             total = progress | {"states": self._states_before + progress["states"]}
             if self._on_progress(total) is False:
                 return False
-        self.ran_out = self.work >= self._limit
+        self.ran_out = self.work >= self._max_work
         return not self.ran_out
 
 
-def _repeats(request: Mapping[str, Any], earlier: CheckResult) -> bool:
+def _repeats_search(request: Mapping[str, Any], earlier: CheckResult) -> bool:
     """Whether a search would only see the states that an earlier one has seen."""
     before = earlier._request
     return request["faults"] == before["faults"] and not any(
         name in earlier.bounds_hit and _is_wider(request["bounds"][name], before["bounds"][name])
-        for name in _WIDENED
+        for name in _WIDENED_BOUNDS
     )
 
 
@@ -141,22 +141,22 @@ def widen(
     left = float(MAX_WORK)
     for level in _LEVELS:
         wider = request | {
-            "bounds": request["bounds"] | {name: getattr(level, name) for name in _WIDENED}
+            "bounds": request["bounds"] | {name: getattr(level, name) for name in _WIDENED_BOUNDS}
         }
         if with_faults:
             # A network that duplicates any message needs no budget for that.
             duplicates = 0 if request["network"] == "duplicating" else level.duplicates
             faults = {"crashes": level.crashes, "duplicates": duplicates}
             wider["faults"] = request["faults"] | faults
-        if any(_repeats(wider, earlier) for earlier in done):
+        if any(_repeats_search(wider, earlier) for earlier in done):
             continue
         seen = sum(earlier.states for earlier in done)
-        meter = _Meter(prices, min(left, MAX_WORK * _SHARE), seen, on_progress)
+        meter = _WorkMeter(prices, min(left, MAX_WORK * _WORK_SHARE), seen, on_progress)
         result = search(wider, meter)
         if meter.ran_out and not result.by_signal:
             result.interrupted = False
             result.bounds_hit.append("work")
-        result._follows(done)
+        result._take_over_searches(done)
         done.append(result)
         left -= meter.work
         if result.interrupted or result._is_answered or left <= 0:
@@ -183,8 +183,8 @@ def faults_in_words(result: CheckResult) -> str:
     parts = []
     for name, (one, many) in _FAULT_WORDS.items():
         if count := faults[name]:
-            restarts = name == "crashes" and faults["restarts"] != 0
-            parts.append(f"{count} {one if count == 1 else many}" + " with restart" * restarts)
+            suffix = " with restart" if name == "crashes" and faults["restarts"] != 0 else ""
+            parts.append(f"{count} {one if count == 1 else many}{suffix}")
     if faults["cut_from_start"]:
         parts.append("a partition from the start")
     if result._request["network"] == "duplicating":
@@ -195,7 +195,7 @@ def faults_in_words(result: CheckResult) -> str:
 def search_in_words(result: CheckResult) -> str:
     """Describes one search of a series, and how far it got."""
     bounds = result._request["bounds"]
-    limits = "".join(f", {n} <= {bounds[n]}" for n in _WIDENED if n in result.bounds_hit)
+    limits = "".join(f", {n} <= {bounds[n]}" for n in _WIDENED_BOUNDS if n in result.bounds_hit)
     if result.exhausted:
         reach = "every run"
     elif "work" in result.bounds_hit or result.interrupted:
@@ -231,7 +231,9 @@ def not_tried(result: CheckResult) -> list[str]:
     if "crashes" in missing:
         missing.remove("reboots")
     commands = protocol.about["commands"] if isinstance(protocol, Protocol) else protocol.commands
-    return missing + ["commands"] * (bool(commands) and not request["commands"])
+    if commands and not request["commands"]:
+        missing.append("commands")
+    return missing
 
 
 def not_tried_in_words(names: Sequence[str]) -> str:
@@ -242,7 +244,7 @@ def not_tried_in_words(names: Sequence[str]) -> str:
 def suggestions(result: CheckResult) -> list[str]:
     """Lists what a user can try after a check; see `CheckResult.suggestions`."""
     request, hit = result._request, result.bounds_hit
-    found = _after_a_violation(result) if result.violated else _after_a_bound(result)
+    found = _suggest_after_violation(result) if result.violated else _suggest_after_bound(result)
     if "clock" in hit and request["timing"] is None:
         found.append("the handlers read clocks, which stood still; give timing to let time pass")
     elif "clock" in hit:
@@ -250,7 +252,7 @@ def suggestions(result: CheckResult) -> list[str]:
     return found
 
 
-def _after_a_violation(result: CheckResult) -> list[str]:
+def _suggest_after_violation(result: CheckResult) -> list[str]:
     run, protocol = result.counterexamples[0], result.protocol
     found = []
     if result._request["timing"] is None and any(step["step"] == "fire" for step in run.steps):
@@ -262,16 +264,16 @@ def _after_a_violation(result: CheckResult) -> list[str]:
     return found
 
 
-def _after_a_bound(result: CheckResult) -> list[str]:
+def _suggest_after_bound(result: CheckResult) -> list[str]:
     request, hit = result._request, result.bounds_hit
     bounds = request["bounds"]
     sample = "sample longer runs with search='walks'"
     if result.widened:
-        is_complete = not set(hit) & {*_RESOURCES, *_WIDENED}
+        is_complete = not set(hit) & {*_RESOURCE_LIMITS, *_WIDENED_BOUNDS}
         return [] if is_complete else ["give bounds and faults for a larger search", sample]
     if request["search"] in ("walks", "swarm"):
         return ["raise runs, or use another seed"] if "runs" in hit else []
-    if not set(hit) & set(_RESOURCES):
+    if not set(hit) & set(_RESOURCE_LIMITS):
         narrow = [name for name in hit if bounds.get(name) is not None]
         return [f"raise the bound on {' and '.join(narrow)}"] if narrow else []
     found = []
@@ -285,6 +287,14 @@ def _after_a_bound(result: CheckResult) -> list[str]:
 
 
 __all__: Sequence[str] = [
-    "MAX_WORK", "Prices", "can_reduce", "faults_in_words", "not_tried", "not_tried_in_words",
-    "prices_of", "search_in_words", "suggestions", "widen",
-]  # fmt: skip
+    "MAX_WORK",
+    "Prices",
+    "can_reduce",
+    "faults_in_words",
+    "not_tried",
+    "not_tried_in_words",
+    "prices_of",
+    "search_in_words",
+    "suggestions",
+    "widen",
+]

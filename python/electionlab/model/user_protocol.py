@@ -52,7 +52,7 @@ from electionlab.model.topology import Topology
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-_ROLES = {name: index for index, name in enumerate(_core.roles)}
+_ROLE_NUMBERS = {name: index for index, name in enumerate(_core.roles)}
 _ROLE_NAMES = tuple(_core.roles)
 #: The engine has one bit of a 64-bit word for each invariant.
 _MAX_INVARIANTS = 60
@@ -99,7 +99,7 @@ def _plain_fields(fields: Mapping[Any, Any], name: str) -> dict[str, Any]:
     return {str(key): plain(item, f"{name}.{key}") for key, item in fields.items()}
 
 
-def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
+def _copy_sent_fields(fields: dict[str, Any], kind: str) -> dict[str, Any]:
     """Copies a message's fields when it is sent. Every value keeps its type.
 
     Raises:
@@ -220,7 +220,7 @@ class NodeContext:
         self.memory = memory
         self._seed = seed
         self._random: random.Random | None = None
-        self._persist = False
+        self._must_persist = False
         self._expects_leader_change = False
         self._sends: list[tuple[int, int, dict[str, Any]]] = []
         self._timers: list[tuple[int, int, tuple[float, float] | None]] = []
@@ -254,7 +254,7 @@ class NodeContext:
 
     def persist(self) -> None:
         """Writes ``self.disk`` to stable storage. The handler's messages wait for the write."""
-        self._persist = True
+        self._must_persist = True
 
     def send(self, to: Label, kind: str, /, **fields: Any) -> None:
         """Sends a message to one node, which may be a member or a service.
@@ -271,11 +271,15 @@ class NodeContext:
         receiver = self._protocol._node_table.id_of("to", to)
         if self._protocol._node_table.labels[receiver] == self.node:
             raise ValueError(f"to={to!r}: must be an actor other than the sender")
-        self._sends.append((receiver, self._protocol._kind(kind), _sent(fields, kind)))
+        self._sends.append(
+            (receiver, self._protocol._message_number(kind), _copy_sent_fields(fields, kind))
+        )
 
     def broadcast(self, kind: str, /, **fields: Any) -> None:
         """Sends a message to every other member."""
-        self._sends.append((0, self._protocol._kind(kind), _sent(fields, kind)))
+        self._sends.append(
+            (0, self._protocol._message_number(kind), _copy_sent_fields(fields, kind))
+        )
 
     def set_timer(
         self, name: str, min_ms: float, max_ms: float | None = None, *, about: Label | None = None
@@ -296,14 +300,14 @@ class NodeContext:
         high = low if max_ms is None else milliseconds("max_ms", max_ms)
         if high < low:
             raise ValueError(f"max_ms={max_ms!r}: must be at least min_ms, {min_ms!r}")
-        self._timers.append((*self._timer(name, about), (low, high)))
+        self._timers.append((*self._timer_key(name, about), (low, high)))
 
     def cancel_timer(self, name: str, *, about: Label | None = None) -> None:
         """Cancels a timer. Does nothing if the timer is not running."""
-        self._timers.append((*self._timer(name, about), None))
+        self._timers.append((*self._timer_key(name, about), None))
 
-    def _timer(self, name: str, about: Label | None) -> tuple[int, int]:
-        number = self._protocol._timer(name)
+    def _timer_key(self, name: str, about: Label | None) -> tuple[int, int]:
+        number = self._protocol._timer_key(name)
         if name not in self._protocol.peer_timers:
             if about is not None:
                 raise ValueError(f"about={about!r}: {name!r} is not in the class's peer_timers")
@@ -382,14 +386,14 @@ class ClusterState:
         that has crashed or has not started yet has the role "down" and the memory None.
         """
         return tuple(
-            _node(self._labels, (*view, plain(disk, "disk"), plain(memory, "memory")))
+            _checked_node(self._labels, (*view, plain(disk, "disk"), plain(memory, "memory")))
             for *view, disk, memory in self._nodes
         )
 
     @property
     def leaders(self) -> list[Label]:
         """The nodes that act as leader."""
-        return [self._labels[node[0]] for node in self._nodes if node[1] == _ROLES["leader"]]
+        return [self._labels[node[0]] for node in self._nodes if node[1] == _ROLE_NUMBERS["leader"]]
 
     def node(self, node: Label | NamesNode) -> CheckedNode:
         """Returns the node with this label.
@@ -413,7 +417,7 @@ class _NoHistoryError(Exception):
     """Raised when an invariant reads the history in the model checker."""
 
 
-def _node(labels: Sequence[Any], from_engine: tuple[Any, ...]) -> CheckedNode:
+def _checked_node(labels: Sequence[Any], from_engine: tuple[Any, ...]) -> CheckedNode:
     node, role, leader, epoch, disk, memory = from_engine
     return CheckedNode(
         node=labels[node],
@@ -661,7 +665,7 @@ class UserProtocol:
         return bool(self.invariants) or type(self).update_history is not UserProtocol.update_history
 
     def _next_history(self, history: Any, node: tuple[Any, ...]) -> Any:
-        return self.update_history(history, _node(self._node_table.labels, node))
+        return self.update_history(history, _checked_node(self._node_table.labels, node))
 
     def _broken_invariants(self, nodes: tuple[Any, ...], has_history: bool, history: Any) -> int:
         """Returns a number in which bit i is set if the i-th invariant is false."""
@@ -757,7 +761,7 @@ class UserProtocol:
         )
         return {name: value for name, value in vars(self).items() if name not in derived}
 
-    def _variant(self, **attributes: Any) -> Self:
+    def _copy_with(self, **attributes: Any) -> Self:
         """Returns a shallow copy in which some attributes are changed."""
         variant = object.__new__(type(self))
         # The original is kept alive, because it may own something that the copy uses.
@@ -775,7 +779,7 @@ class UserProtocol:
                     f"{attribute}={own!r}: with a resource, must not include {', '.join(names)}, "
                     "which the resource uses"
                 )
-        return self._variant(_resource=resource)
+        return self._copy_with(_resource=resource)
 
     def _engine_options(self) -> dict[str, Any]:
         """Returns the options that the engine reads, which are those of the resource."""
@@ -801,14 +805,14 @@ class UserProtocol:
         ids = self.topology.numbered(self.labels)
         return ids.order, ids.edges, ids.directed
 
-    def _kind(self, name: str) -> int:
+    def _message_number(self, name: str) -> int:
         if name not in self.messages:
             raise no_such(
                 "kind", name, self.messages or ["none: the class attribute messages is empty"]
             )
         return self.messages.index(name)
 
-    def _timer(self, name: str) -> int:
+    def _timer_key(self, name: str) -> int:
         if name not in self.timers:
             raise no_such(
                 "timer", name, self.timers or ["none: the class attribute timers is empty"]
@@ -856,7 +860,7 @@ class UserProtocol:
             self.on_start(ctx)
         else:
             self.on_restart(ctx)
-        effects = ctx._persist, ctx._sends, ctx._timers, ctx._notes, ctx._expects_leader_change
+        effects = ctx._must_persist, ctx._sends, ctx._timers, ctx._notes, ctx._expects_leader_change
         return ctx.disk, ctx.memory, *effects, ctx._random is not None
 
     def _view(
@@ -877,7 +881,7 @@ class UserProtocol:
         # Many authors write 0 for "nobody", which is unambiguous unless 0 is a label.
         if not 0 < followed <= members and leader is not None and (leader != 0 or 0 in nodes.ids):
             followed = nodes.id_of("view's leader", leader, member=True)
-        return _ROLES[role], followed, whole_number("view's epoch", epoch, 0, 2**62)
+        return _ROLE_NUMBERS[role], followed, whole_number("view's epoch", epoch, 0, 2**62)
 
     def __repr__(self) -> str:
         """Shows the constructor's arguments that are kept as attributes and are not defaults."""

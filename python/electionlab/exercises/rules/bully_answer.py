@@ -186,5 +186,5 @@ def judge(handler: Callable[[Node, int], Any]) -> Judgement:
     }[run.name]
     # The checker cannot begin with a crashed node, so the node was only silent. Show it as crashed.
     steps = [step for step in run.steps if step.get("message", {}).get("to") != _CRASHED_NODE]
-    shown = run._like(protocol, [{"step": "crash", "node": _CRASHED_NODE}, *steps])
+    shown = run._with_steps(protocol, [{"step": "crash", "node": _CRASHED_NODE}, *steps])
     return wrong(f"{why}. This is the shortest such run.", shown)
