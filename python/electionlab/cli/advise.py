@@ -25,14 +25,14 @@ from electionlab.tools.advise.result import Advice
 from electionlab.tools.advise.systems import SYSTEMS
 
 #: Maps each command-line option to the parameter of `advise` that it sets.
-_OPTIONS = {
+_PARAMETER_OF_OPTION = {
     "members": "members", "fsync": "fsync_ms", "writes_per_second": "writes_per_second",
     "pause": "pause_ms", "pauses_per_hour": "pauses_per_hour", "api_outage": "api_outage_ms",
     "api_outages_per_hour": "api_outages_per_hour", "api_failure": "api_outage",
     "api_slow": "api_slow_ms", "tolerate": "tolerated_per_month", "trials": "trials",
     "seed": "seed", "observed": "observed_per_month",
 }  # fmt: skip
-Measurements = Annotated[dict[str, Any], options_from(advice.advise, **_OPTIONS)]
+Measurements = Annotated[dict[str, Any], options_from(advice.advise, **_PARAMETER_OF_OPTION)]
 RoundTrips = Annotated[
     list[str] | None,
     typer.Option(
@@ -87,14 +87,16 @@ def advise(
     check_output_files(plot=plot, csv=csv)
     if system not in SYSTEMS:
         raise no_such("system", system, SYSTEMS)
-    result = _advise(
+    result = _call_advise(
         system,
-        metrics=[_page(path) for path in metrics] if metrics else None,
+        metrics=[_read_metrics_page(path) for path in metrics] if metrics else None,
         round_trip_ms=_round_trips(round_trip) if round_trip else None,
         regions=regions.split(",") if regions else None,
         loss_probability=probability("--loss", loss),
-        settings=[_setting("--setting", system, text) for text in setting] if setting else None,
-        current=_setting("--current", system, current) if current else None,
+        settings=[_parse_setting("--setting", system, text) for text in setting]
+        if setting
+        else None,
+        current=_parse_setting("--current", system, current) if current else None,
         **measurements,
     )
     if as_json:
@@ -108,18 +110,22 @@ def advise(
         raise typer.Exit(1)
 
 
-def _advise(system: str, **given: Any) -> Advice:
+def _call_advise(system: str, **given: Any) -> Advice:
     """Calls `advice.advise`, and replaces the parameter names in its errors with CLI flags."""
     try:
         return advice.advise(system, **given)
     except ValueError as error:
-        options = {**_OPTIONS, "round_trip": "round_trip_ms", "loss": "loss_probability"}
+        options = {
+            **_PARAMETER_OF_OPTION,
+            "round_trip": "round_trip_ms",
+            "loss": "loss_probability",
+        }
         flags = {name: "--" + option.replace("_", "-") for option, name in options.items()}
         text = re.sub(r"\w+_\w+|^\w+(?==)", lambda word: flags.get(word[0], word[0]), str(error))
         raise ValueError(text.replace("=None", "")) from None
 
 
-def _page(path: Path) -> Path | str:
+def _read_metrics_page(path: Path) -> Path | str:
     if str(path) != "-":
         return path
     return read_input(MAX_BYTES).decode(errors="replace") + "\n"
@@ -137,7 +143,7 @@ def _round_trips(texts: list[str]) -> Any:
     return times if len(times) > 1 else times[0]
 
 
-def _setting(name: str, system: str, text: str) -> dict[str, Any]:
+def _parse_setting(name: str, system: str, text: str) -> dict[str, Any]:
     default = SYSTEMS[system].default
     if text.count("/") != len(default) - 1:
         example = "/".join(SYSTEMS[system].values(default))

@@ -21,11 +21,11 @@ from electionlab.delays import DelayLike, percentiles
 from electionlab.model.network import Link, Network
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
-_UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
+_MS_PER_UNIT = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
 #: A run continues for at least this many ms after a client command (--command), so that the
 #: command's effect can be seen. The option --until overrides this.
 _COMMAND_MS = 500.0
-_BYTES = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
+_BYTES_PER_UNIT = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(us|ms|s|min|)")
 
 
@@ -34,7 +34,7 @@ def duration_ms(name: str, text: str) -> float:
     match = _DURATION.fullmatch(text.strip())
     if match is None:
         raise ValueError(f"{name} {text!r}: must be a duration such as 500ms, 2s or 250us")
-    return float(match[1]) * _UNITS[match[2]]
+    return float(match[1]) * _MS_PER_UNIT[match[2]]
 
 
 def delay_like(name: str, text: str) -> float | tuple[float, float]:
@@ -138,7 +138,7 @@ def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float 
     )
 
 
-def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]:
+def _parse_groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]:
     """Parses two or more groups of nodes and a time, such as "1,2/3,4@300ms"."""
     sides, at, time = text.partition("@")
     try:
@@ -150,7 +150,7 @@ def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]
     return groups, duration_ms(name, time)
 
 
-def _option(protocol: str, text: str) -> tuple[str, Any]:
+def _parse_option(protocol: str, text: str) -> tuple[str, Any]:
     """Parses a protocol option written as NAME=VALUE. The engine checks the value's range later."""
     name, equals, value = text.partition("=")
     known = {o["name"]: o for o in PROTOCOLS[protocol].about["options"]}
@@ -182,9 +182,9 @@ def nodes_of(text: str) -> int | list[int | str]:
 def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Protocol:
     """Builds the named protocol with options that are each written as NAME=VALUE."""
     # This first call only validates the protocol's name and size. It must come first, because
-    # `_option` needs a valid protocol name.
+    # `_parse_option` needs a valid protocol name.
     make_protocol(name, nodes)
-    return make_protocol(name, nodes, dict(_option(name, text) for text in options))
+    return make_protocol(name, nodes, dict(_parse_option(name, text) for text in options))
 
 
 def with_node_options(
@@ -200,7 +200,7 @@ def with_node_options(
     by_node: dict[Any, dict[str, Any]] = {}
     for _, match in matches:
         if match:
-            by_node.setdefault(node_of(match[1]), {}).update([_option(name, match[2])])
+            by_node.setdefault(node_of(match[1]), {}).update([_parse_option(name, match[2])])
     return protocol, by_node
 
 
@@ -239,13 +239,13 @@ def node_number(name: str, text: str) -> int:
 def byte_count(name: str, text: str) -> int:
     """Parses a size such as 500MB or 2GB into a number of bytes."""
     match = re.fullmatch(r"(\d+(?:\.\d*)?)\s*([kKMG]?B|)", text.strip())
-    number = int(float(match[1]) * _BYTES[match[2].upper()]) if match else 0
+    number = int(float(match[1]) * _BYTES_PER_UNIT[match[2].upper()]) if match else 0
     if number < 1:
         raise ValueError(f"{name} {text!r}: must be a number of bytes such as 500MB or 2GB")
     return number
 
 
-def _repeatable(metavar: str, text: str) -> Any:
+def _repeatable_option(metavar: str, text: str) -> Any:
     return typer.Option(metavar=metavar, help=text)
 
 
@@ -255,30 +255,36 @@ class Faults:
 
     crash: Annotated[
         list[str] | None,
-        _repeatable(
+        _repeatable_option(
             "NODE@TIME[:DOWN]",
             "Crash a node (a number, leader, follower or random), such as leader@500ms. If DOWN "
             "is given, restart it that much later.",
         ),
     ] = None
-    restart: Annotated[list[str] | None, _repeatable("NODE@TIME", "Restart a crashed node.")] = None
+    restart: Annotated[
+        list[str] | None, _repeatable_option("NODE@TIME", "Restart a crashed node.")
+    ] = None
     pause: Annotated[
         list[str] | None,
-        _repeatable("NODE@TIME[:LASTING]", "Freeze a node; resume it after LASTING, if given."),
+        _repeatable_option(
+            "NODE@TIME[:LASTING]", "Freeze a node; resume it after LASTING, if given."
+        ),
     ] = None
-    resume: Annotated[list[str] | None, _repeatable("NODE@TIME", "Resume a paused node.")] = None
+    resume: Annotated[
+        list[str] | None, _repeatable_option("NODE@TIME", "Resume a paused node.")
+    ] = None
     partition: Annotated[
         list[str] | None,
-        _repeatable("GROUPS@TIME", "Split the nodes into groups, such as 1,2/3,4,5@400ms."),
+        _repeatable_option("GROUPS@TIME", "Split the nodes into groups, such as 1,2/3,4,5@400ms."),
     ] = None
     cut: Annotated[
         list[str] | None,
-        _repeatable("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
+        _repeatable_option("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
     ] = None
-    heal: Annotated[list[str] | None, _repeatable("TIME", "Restore all cut links.")] = None
+    heal: Annotated[list[str] | None, _repeatable_option("TIME", "Restore all cut links.")] = None
     command: Annotated[
         list[str] | None,
-        _repeatable(
+        _repeatable_option(
             "'NODE@TIME NAME FIELD=VALUE...'",
             "Send a client's command, such as 'leader@1s Propose value=7'. By default the run "
             f"then continues for at least {_COMMAND_MS:g}ms.",
@@ -310,10 +316,10 @@ class Faults:
                 node, at_ms, after_ms = _node_at(f"--{name}", text, extra)
                 add(at_ms, make(node, after_ms), after_ms)
         for text in self.partition or ():
-            groups, at_ms = _groups("--partition", text, "1,2/3,4,5@400ms")
+            groups, at_ms = _parse_groups("--partition", text, "1,2/3,4,5@400ms")
             add(at_ms, actions.partition(*groups))
         for text in self.cut or ():
-            groups, at_ms = _groups("--cut", text, "1/2,3@400ms (from 1 to 2 and 3)")
+            groups, at_ms = _parse_groups("--cut", text, "1/2,3@400ms (from 1 to 2 and 3)")
             if len(groups) != 2:
                 raise ValueError(f"--cut {text!r}: must be FROM/TO@TIME, such as 1/2,3@400ms")
             add(at_ms, actions.cut(*groups))

@@ -13,11 +13,11 @@ from electionlab.cli.arguments import duration_ms
 from electionlab.cli.options import AsJson, CsvFile, PlotFile
 
 
-def _file(text: str) -> Any:
+def _file_option(text: str) -> Any:
     return typer.Option(metavar="FILE", help=text)
 
 
-def _time(text: str) -> Any:
+def _time_option(text: str) -> Any:
     return typer.Option(metavar="TIME", help=f"{text}, if the logs do not state it.")
 
 
@@ -30,16 +30,18 @@ def audit(
     ] = None,
     example: Annotated[bool, typer.Option("--example", help="Use bundled etcd logs.")] = False,
     election_timeout: Annotated[
-        str | None, _time("Election timeout (ZooKeeper: tickTime x syncLimit)")
+        str | None, _time_option("Election timeout (ZooKeeper: tickTime x syncLimit)")
     ] = None,
-    heartbeat: Annotated[str | None, _time("Heartbeat interval (ZooKeeper: tickTime)")] = None,
+    heartbeat: Annotated[
+        str | None, _time_option("Heartbeat interval (ZooKeeper: tickTime)")
+    ] = None,
     members: Annotated[int | None, typer.Option(help="Number of voting members.")] = None,
     as_json: AsJson = False,
-    html: Annotated[Path | None, _file("Save a one-page report.")] = None,
+    html: Annotated[Path | None, _file_option("Save a one-page report.")] = None,
     plot: PlotFile = None,
     csv: CsvFile = None,
-    save: Annotated[Path | None, _file("Save the members' roles as a trace.")] = None,
-    debugger: Annotated[Path | None, _file("Save a page that plays the trace.")] = None,
+    save: Annotated[Path | None, _file_option("Save the members' roles as a trace.")] = None,
+    debugger: Annotated[Path | None, _file_option("Save a page that plays the trace.")] = None,
 ) -> None:
     """Explain why a real cluster changed its leader, from its logs.
 

@@ -16,7 +16,7 @@ from electionlab._util import system
 
 #: The folder that contains the compiled engine. In an installed package, this folder also holds the
 #: C++ headers, the static library and the CMake files that a user's protocol is built with.
-_FOLDER = Path(_core.__file__).parent
+_PACKAGE_FOLDER = Path(_core.__file__).parent
 
 
 def build(
@@ -63,7 +63,7 @@ def build(
             "policy in Python, or use Linux, WSL or macOS"
         )
     if cmake_dir:
-        typer.echo(_FOLDER / "lib/cmake/electionlab_protocol")
+        typer.echo(_PACKAGE_FOLDER / "lib/cmake/electionlab_protocol")
         return
     if source is None or not source.is_file():
         raise ValueError(f"FILE.cpp {str(source or '')!r}: must be a C++ source file")
@@ -85,11 +85,11 @@ def build(
             "-fvisibility=hidden",
             "-ffp-contract=off",
             "-isystem",
-            str(_FOLDER / "include"),
+            str(_PACKAGE_FOLDER / "include"),
             str(source),
-            str(_FOLDER / "lib/libelectionlab_protocol.a"),
+            str(_PACKAGE_FOLDER / "lib/libelectionlab_protocol.a"),
             "-shared",
-            *system.linker_flags(_FOLDER / "lib/protocol.map"),
+            *system.linker_flags(_PACKAGE_FOLDER / "lib/protocol.map"),
             "-o",
             str(temporary),
         ],

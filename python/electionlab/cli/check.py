@@ -28,9 +28,9 @@ from electionlab.cli.output import (
     write_file,
 )
 
-_FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
-_BOUNDS = "epoch elections depth messages copies states seconds"
-_SEARCH = "network symmetry drop_stale reduction search exact runs seed"
+_FAULT_OPTIONS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
+_BOUND_OPTIONS = "epoch elections depth messages copies states seconds"
+_SEARCH_OPTIONS = "network symmetry drop_stale reduction search exact runs seed"
 Commands = Annotated[
     list[str] | None,
     typer.Option(
@@ -40,7 +40,7 @@ Commands = Annotated[
 ]
 
 
-def _timing(
+def _timing_model(
     *,
     one_way_delay_ms: float | tuple[float, float] | None = None,
     tick_ms: float | None = None,
@@ -66,13 +66,13 @@ def _timing(
 def check(
     context: typer.Context,
     protocol: ProtocolName,
-    faults: Annotated[Budget, options_from(Budget, _FAULTS)],
-    bounds: Annotated[Bounds, options_from(Bounds, _BOUNDS, memory="memory_bytes")],
+    faults: Annotated[Budget, options_from(Budget, _FAULT_OPTIONS)],
+    bounds: Annotated[Bounds, options_from(Bounds, _BOUND_OPTIONS, memory="memory_bytes")],
     time: Annotated[
         dict[str, Any],
-        options_from(_timing, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
+        options_from(_timing_model, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
     ],
-    settings: Annotated[dict[str, Any], options_from(explore, _SEARCH)],
+    settings: Annotated[dict[str, Any], options_from(explore, _SEARCH_OPTIONS)],
     nodes: Annotated[
         str,
         typer.Option(
@@ -136,11 +136,11 @@ def check(
         chosen,
         invariant or None,
         options=options,
-        faults=faults if is_given(_FAULTS) else None,
+        faults=faults if is_given(_FAULT_OPTIONS) else None,
         initial_leader=None if initial_leader is None else node_of(initial_leader),
         commands=[command_of(text, timed=False)[1] for text in command or ()],
-        bounds=bounds if is_given(f"{_BOUNDS} memory") else None,
-        timing=_timing(**time),
+        bounds=bounds if is_given(f"{_BOUND_OPTIONS} memory") else None,
+        timing=_timing_model(**time),
         stop_at_first=not check_all,
         threads=threads or None,
         progress=False if quiet else None,
@@ -154,7 +154,7 @@ def check(
     if run is not None and plot is not None:
         save_plot(run.plot, plot)
     if as_json:
-        print_json(_document(result))
+        print_json(_json_document(result))
     else:
         echo(str(result))
         for found in result.counterexamples:
@@ -162,7 +162,7 @@ def check(
     raise typer.Exit(1 if result.violated else 130 if result.by_signal else 0)
 
 
-def _document(result: CheckResult) -> dict[str, Any]:
+def _json_document(result: CheckResult) -> dict[str, Any]:
     def run_fields(run: Run) -> dict[str, Any]:
         return {"invariant": run.name, "steps": run.steps, "text": str(run)}
 

@@ -30,8 +30,8 @@ from electionlab.cli.options import command
 from electionlab.cli.output import prepare_streams
 from electionlab.protocols.catalog import load_protocol
 
-_USUAL = "0 success; 2 usage error"
-_INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"
+_USUAL_EXIT_CODES = "0 success; 2 usage error"
+_EXIT_CODES_WITH_CTRL_C = f"{_USUAL_EXIT_CODES}; 130 stopped by Ctrl-C"
 
 #: One entry of `COMMANDS`. For a plain command, the entry holds the command's function and the help
 #: text for its exit codes. For a group of subcommands, the entry is a `typer.Typer`.
@@ -86,7 +86,7 @@ class _Commands(TyperGroup):
         _write_sections(formatter, [("Options", record) for record in records if record])
 
 
-def _add(group: typer.Typer, commands: dict[str, _Entry]) -> typer.Typer:
+def _add_commands(group: typer.Typer, commands: dict[str, _Entry]) -> typer.Typer:
     for name, entry in commands.items():
         if isinstance(entry, typer.Typer):
             group.add_typer(entry, name=name)
@@ -97,16 +97,16 @@ def _add(group: typer.Typer, commands: dict[str, _Entry]) -> typer.Typer:
     return group
 
 
-_STUDY = _add(
+_STUDY_COMMANDS = _add_commands(
     typer.Typer(
         help="Run a prepared experiment: fig16, detectors or matrix.",
         no_args_is_help=True,
         rich_markup_mode=None,
     ),
     {
-        "fig16": (study.fig16, _INTERRUPTIBLE),
-        "detectors": (study.detectors, _USUAL),
-        "matrix": (study.matrix, _INTERRUPTIBLE),
+        "fig16": (study.fig16, _EXIT_CODES_WITH_CTRL_C),
+        "detectors": (study.detectors, _USUAL_EXIT_CODES),
+        "matrix": (study.matrix, _EXIT_CODES_WITH_CTRL_C),
     },
 )
 
@@ -119,17 +119,20 @@ COMMANDS: dict[str, dict[str, _Entry]] = {
             "0 success; 1 the run ended without a leader or broke an invariant, or a scenario's "
             "output differs; 2 usage error",
         ),
-        "list": (start.list_protocols, _USUAL),
+        "list": (start.list_protocols, _USUAL_EXIT_CODES),
     },
     "Learn": {
-        "show": (show.show, _USUAL),
-        "course": (course.course, _USUAL),
+        "show": (show.show, _USUAL_EXIT_CODES),
+        "course": (course.course, _USUAL_EXIT_CODES),
         "grade": (grade.grade, "0 all passed; 1 some failed; 2 usage error"),
     },
     "Measure": {
-        "sweep": (sweep.sweep_command, f"{_USUAL}; 130 interrupted (continue with --resume)"),
-        "compare": (compare.compare, _USUAL),
-        "study": _STUDY,
+        "sweep": (
+            sweep.sweep_command,
+            f"{_USUAL_EXIT_CODES}; 130 interrupted (continue with --resume)",
+        ),
+        "compare": (compare.compare, _USUAL_EXIT_CODES),
+        "study": _STUDY_COMMANDS,
     },
     "Find bugs": {
         "check": (
@@ -168,7 +171,7 @@ def main() -> None:
     app()
 
 
-def _version(asked: bool) -> None:
+def _print_version(asked: bool) -> None:
     if asked:
         typer.echo(f"electionlab {__version__}")
         raise typer.Exit(0)
@@ -176,7 +179,8 @@ def _version(asked: bool) -> None:
 
 def _global_options(
     version: Annotated[
-        bool, typer.Option("--version", callback=_version, is_eager=True, help="Show the version.")
+        bool,
+        typer.Option("--version", callback=_print_version, is_eager=True, help="Show the version."),
     ] = False,
     load: Annotated[
         list[Path] | None,
@@ -199,4 +203,4 @@ def _global_options(
 
 app.callback()(command(_global_options))
 for _commands in COMMANDS.values():
-    _add(app, _commands)
+    _add_commands(app, _commands)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 _TRADE_OFFS = Heading("Options without --requirements")
-_REQUIREMENTS = Heading("Options with --requirements")
+_REQUIREMENTS_HEADING = Heading("Options with --requirements")
 
 
 def compare(
@@ -60,17 +60,19 @@ def compare(
         dict[str, Any], options_from(comparison.compare, "trials hours"), _TRADE_OFFS
     ],
     plot: Annotated[PlotFile, _TRADE_OFFS] = None,
-    option: Annotated[ProtocolOptions, _REQUIREMENTS] = None,
-    duration: Annotated[dict[str, Any], options_from(requirements, "seconds"), _REQUIREMENTS],
+    option: Annotated[ProtocolOptions, _REQUIREMENTS_HEADING] = None,
+    duration: Annotated[
+        dict[str, Any], options_from(requirements, "seconds"), _REQUIREMENTS_HEADING
+    ],
     fault: Annotated[
         list[str] | None,
         typer.Option(metavar="KIND", help=f"Test only this kind of fault: {', '.join(FAULTS)}."),
-        _REQUIREMENTS,
+        _REQUIREMENTS_HEADING,
     ] = None,
-    faults: Annotated[FaultOptions, _REQUIREMENTS],
-    network: Annotated[NetworkOptions, _REQUIREMENTS],
-    link: Annotated[Links, _REQUIREMENTS] = None,
-    machine: Annotated[MachineOptions, _REQUIREMENTS],
+    faults: Annotated[FaultOptions, _REQUIREMENTS_HEADING],
+    network: Annotated[NetworkOptions, _REQUIREMENTS_HEADING],
+    link: Annotated[Links, _REQUIREMENTS_HEADING] = None,
+    machine: Annotated[MachineOptions, _REQUIREMENTS_HEADING],
 ) -> None:
     """Compare protocols by guarantees, speed, cost and stability.
 
@@ -91,7 +93,7 @@ def compare(
     check_output_files(plot=plot, csv=csv)
     settings |= {"seed": seed, "threads": threads, "progress": False if quiet else None}
     if not against_requirements:
-        refuse_options(context, "a comparison without --requirements", _REQUIREMENTS)
+        refuse_options(context, "a comparison without --requirements", _REQUIREMENTS_HEADING)
         result = comparison.compare(protocols or None, nodes=nodes, **settings, **effort)
         _report_trade_offs(result, seed, as_json, csv, plot)
         return

@@ -76,8 +76,9 @@ def run_demo(out: Path, *, seed: int, trials: int, threads: int) -> bool:
         print(f"\nThese protocols did NOT elect a leader as expected: {', '.join(failures)}.")
     else:
         print(f"\nEach of the {len(PROTOCOLS)} protocols has just elected a leader, too.")
+    page = _shell_path(out / "election.html")
     _print_part(
-        f"Open {_short(out / 'election.html')} in a browser, and click a node to crash it. Then:",
+        f"Open {page} in a browser, and click a node to crash it. Then:",
         (f"{purpose:<15} {step}" for purpose, step in next_steps(out).items()),
     )
     return as_expected(cluster) and not failures
@@ -156,13 +157,13 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
         # An abandoned trial is NaN, and counts as the slowest.
         median = float(np.median(np.where(np.isnan(times), math.inf, times)))
         paper = published[curve].quantiles_ms[0.5]
-        yield f"{curve + ' ms':<10} {_duration(median):>12} {_duration(paper):>12}"
+        yield f"{curve + ' ms':<10} {_format_duration(median):>12} {_format_duration(paper):>12}"
     yield "The simulated delays of disks and links were fitted to the paper's Figure 16."
 
 
-def _duration(ms: float) -> str:
+def _format_duration(ms: float) -> str:
     if math.isinf(ms):
-        return f"over {_duration(fig16.HORIZON_MS)}"
+        return f"over {_format_duration(fig16.HORIZON_MS)}"
     return f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1000:.0f} s"
 
 
@@ -187,26 +188,26 @@ def as_expected(cluster: Cluster) -> bool:
 
 def next_steps(out: Path) -> dict[str, str]:
     """Returns shell commands by their purpose. They work in the current folder and environment."""
-    python = _program("python") or system.shell_word(sys.executable)
-    lab = _program("electionlab") or f"{python} -m electionlab"
+    python = _program_command("python") or system.shell_word(sys.executable)
+    lab = _program_command("electionlab") or f"{python} -m electionlab"
     return {
-        "script it": f"{python} {_short(out / 'first.py')}",
-        "teach it": f"{lab} show stories --html {_short(out / 'stories.html')}",
-        "notebooks": f"{lab} course {_short(out / 'notebooks')}",
+        "script it": f"{python} {_shell_path(out / 'first.py')}",
+        "teach it": f"{lab} show stories --html {_shell_path(out / 'stories.html')}",
+        "notebooks": f"{lab} course {_shell_path(out / 'notebooks')}",
         "your cluster": f"{lab} audit --example",
         "your own Raft": f"{lab} test-raft --example",
     }
 
 
-def _program(name: str) -> str | None:
+def _program_command(name: str) -> str | None:
     """Returns how to start a program of this Python environment, which may not be on the PATH."""
     path = shutil.which(name, path=sysconfig.get_path("scripts"))
     if path is None:
         return None
-    return name if shutil.which(name) == path else _short(Path(path))
+    return name if shutil.which(name) == path else _shell_path(Path(path))
 
 
-def _short(path: Path) -> str:
+def _shell_path(path: Path) -> str:
     """Returns a path for the shell. It is relative if the file is below the current folder."""
     here = Path.cwd()
     return system.shell_word(str(path.relative_to(here) if path.is_relative_to(here) else path))

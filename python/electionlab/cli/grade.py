@@ -86,13 +86,13 @@ def grade(
         print_json(
             {
                 "task": dataclasses.asdict(chosen),
-                "grades": [_fields(item) for item in grades],
+                "grades": [_json_fields(item) for item in grades],
                 "left_out": grades.left_out,
                 "nothing_from": grades.nothing_from,
             }
         )
     else:
-        _print(chosen, grades, quiet)
+        _print_grades(chosen, grades, quiet)
     raise typer.Exit(0 if all(item.passed for item in grades) else 1)
 
 
@@ -109,7 +109,7 @@ def _write_page(page: Path, task: Task, seeds: Path | None, as_json: bool) -> No
         echo(f"{shown(name)}\t{link}")
 
 
-def _fields(item: Grade) -> dict[str, Any]:
+def _json_fields(item: Grade) -> dict[str, Any]:
     return {
         "who": item.who,
         "passed": item.passed,
@@ -121,7 +121,7 @@ def _fields(item: Grade) -> dict[str, Any]:
     }
 
 
-def _print(task: Task, grades: Grades, quiet: bool) -> None:
+def _print_grades(task: Task, grades: Grades, quiet: bool) -> None:
     echo(f"{task.name}: {task.title}\n")
     if not quiet:
         for item in grades:

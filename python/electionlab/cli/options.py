@@ -84,10 +84,13 @@ class _Parser:
     parse: Callable[[str, str], Any]
 
 
-_TIME, _SPAN = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
-_DELAY, _MEASURED = _Parser("TIME[:TIME]", distribution), _Parser("TIME[:TIME]", measurement)
-_BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
-_NODE = _Parser("NODE", node_number)
+_TIME_PARSER, _SPAN_PARSER = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
+_DELAY_PARSER, _MEASUREMENT_PARSER = (
+    _Parser("TIME[:TIME]", distribution),
+    _Parser("TIME[:TIME]", measurement),
+)
+_BYTES_PARSER, _COUNT_PARSER = _Parser("BYTES", byte_count), _Parser("COUNT", count)
+_NODE_PARSER = _Parser("NODE", node_number)
 
 
 def _parser_for(name: str, annotation: Any) -> _Parser | None:
@@ -96,26 +99,30 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
     Returns None if typer's own conversion is enough.
     """
     if "Delay" in str(annotation):
-        return _MEASURED if "Mapping[typing.Any, float]" in str(annotation) else _DELAY
+        return (
+            _MEASUREMENT_PARSER
+            if "Mapping[typing.Any, float]" in str(annotation)
+            else _DELAY_PARSER
+        )
     if "NamesNode" in str(annotation):
-        return _NODE
+        return _NODE_PARSER
     if name.endswith("_ms"):
-        return _SPAN if "tuple" in str(annotation) else _TIME
+        return _SPAN_PARSER if "tuple" in str(annotation) else _TIME_PARSER
     if name.endswith("_bytes"):
-        return _BYTES
-    return _COUNT if annotation == int | str else None
+        return _BYTES_PARSER
+    return _COUNT_PARSER if annotation == int | str else None
 
 
-def _time(value: float) -> str:
+def _format_time(value: float) -> str:
     return f"{value / 1000:g}s" if value >= 1000 else f"{value:g}ms"
 
 
-def _default(parameter: inspect.Parameter, parser: _Parser | None) -> Any:
+def _default_text(parameter: inspect.Parameter, parser: _Parser | None) -> Any:
     value = parameter.default
     if parser is None:
         return value
-    if parser in (_TIME, _SPAN, _DELAY) and value is not None:
-        return ":".join(map(_time, value if isinstance(value, tuple) else (value,)))
+    if parser in (_TIME_PARSER, _SPAN_PARSER, _DELAY_PARSER) and value is not None:
+        return ":".join(map(_format_time, value if isinstance(value, tuple) else (value,)))
     return "" if value is None else str(value)
 
 
@@ -144,9 +151,11 @@ class OptionGroup:
             option: _parser_for(name, known[name].annotation) for option, name in names.items()
         }
         docs = _parameter_docs(source)
-        self.options = [self._option(o, known[n], docs.get(n, "")) for o, n in names.items()]
+        self.options = [self._make_option(o, known[n], docs.get(n, "")) for o, n in names.items()]
 
-    def _option(self, option: str, parameter: inspect.Parameter, text: str) -> inspect.Parameter:
+    def _make_option(
+        self, option: str, parameter: inspect.Parameter, text: str
+    ) -> inspect.Parameter:
         if hasattr(parameter.annotation, "__metadata__"):
             # The parameter is already annotated as a typer option, so use it as it is.
             return parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)
@@ -155,7 +164,7 @@ class OptionGroup:
         return inspect.Parameter(
             option,
             inspect.Parameter.KEYWORD_ONLY,
-            default=_default(parameter, parser),
+            default=_default_text(parameter, parser),
             annotation=Annotated[
                 str if parser else parameter.annotation,
                 typer.Option(flag, metavar=metavar, help=text),

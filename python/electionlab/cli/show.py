@@ -70,7 +70,7 @@ def show(
         raise no_such("NAME", name, [*LISTS, *STORIES, *cases, *EXHIBITS])
 
 
-def _fields(item: Any, names: str) -> dict[str, Any]:
+def _json_fields(item: Any, names: str) -> dict[str, Any]:
     return {name: getattr(item, name) for name in names.split()}
 
 
@@ -102,7 +102,7 @@ def _show_exhibit(name: str, as_json: bool, plot: Path | None, save: Path | None
     if save is not None:
         write_file("save", save, result.save)
     if as_json:
-        print_json(_fields(EXHIBITS[name], _EXHIBIT_FIELDS) | {"run": result.run.steps})
+        print_json(_json_fields(EXHIBITS[name], _EXHIBIT_FIELDS) | {"run": result.run.steps})
     else:
         typer.echo(str(result))
 
@@ -152,9 +152,11 @@ class _List(NamedTuple):
 #: story, a case study or a documented bug. A test checks that no two names clash.
 LISTS = {
     "stories": _List(_print_stories, _story_records),
-    "cases": _List(_print_cases, lambda: [_fields(case, _CASE_FIELDS) for case in cases.values()]),
+    "cases": _List(
+        _print_cases, lambda: [_json_fields(case, _CASE_FIELDS) for case in cases.values()]
+    ),
     "museum": _List(
-        _print_exhibits, lambda: [_fields(each, _EXHIBIT_FIELDS) for each in EXHIBITS.values()]
+        _print_exhibits, lambda: [_json_fields(each, _EXHIBIT_FIELDS) for each in EXHIBITS.values()]
     ),
 }
 

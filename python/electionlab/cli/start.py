@@ -45,8 +45,8 @@ from electionlab.traces.trace import ReplayError
 #: --until overrides this limit.
 SETTLE_MS = 5_000.0
 
-_PROTOCOL = Heading("Options for a protocol")
-_SCENARIOS = Heading("Options for scenario files")
+_PROTOCOL_HEADING = Heading("Options for a protocol")
+_SCENARIOS_HEADING = Heading("Options for scenario files")
 
 ShowRoutine = Annotated[bool, typer.Option("--all", help="Also show routine steps (heartbeats).")]
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only the summary.")]
@@ -112,13 +112,13 @@ def run(
         ),
     ],
     *,
-    nodes: Annotated[Nodes, _PROTOCOL] = 5,
-    seed: Annotated[Seed, _PROTOCOL] = 0,
-    option: Annotated[NodeOptions, _PROTOCOL] = None,
-    faults: Annotated[FaultOptions, _PROTOCOL],
-    network: Annotated[NetworkOptions, _PROTOCOL],
-    link: Annotated[Links, _PROTOCOL] = None,
-    machine: Annotated[MachineOptions, _PROTOCOL],
+    nodes: Annotated[Nodes, _PROTOCOL_HEADING] = 5,
+    seed: Annotated[Seed, _PROTOCOL_HEADING] = 0,
+    option: Annotated[NodeOptions, _PROTOCOL_HEADING] = None,
+    faults: Annotated[FaultOptions, _PROTOCOL_HEADING],
+    network: Annotated[NetworkOptions, _PROTOCOL_HEADING],
+    link: Annotated[Links, _PROTOCOL_HEADING] = None,
+    machine: Annotated[MachineOptions, _PROTOCOL_HEADING],
     until: Annotated[
         str,
         typer.Option(
@@ -126,19 +126,19 @@ def run(
             help="Stop at this time. By default the run continues after the last fault until all "
             "live nodes follow one leader, for at most 5s.",
         ),
-        _PROTOCOL,
+        _PROTOCOL_HEADING,
     ] = "",
     initial_leader: Annotated[
         int | None,
         typer.Option(metavar="NODE", help="Start with this node as the leader."),
-        _PROTOCOL,
+        _PROTOCOL_HEADING,
     ] = None,
     one_leader: Annotated[
         bool,
         typer.Option(
             "--one-leader-at-a-time", help="Fail if two nodes act as leader at the same time."
         ),
-        _PROTOCOL,
+        _PROTOCOL_HEADING,
     ] = False,
     as_json: AsJson = False,
     show_routine: ShowRoutine = False,
@@ -147,10 +147,12 @@ def run(
     trace: Annotated[
         Path | None,
         typer.Option("--trace", metavar="FILE", help="Save the run as a trace file."),
-        _PROTOCOL,
+        _PROTOCOL_HEADING,
     ] = None,
     rewrite: Annotated[
-        bool, typer.Option("--rewrite", help="Update the files with the actual output."), _SCENARIOS
+        bool,
+        typer.Option("--rewrite", help="Update the files with the actual output."),
+        _SCENARIOS_HEADING,
     ] = False,
 ) -> None:
     """Simulate a protocol, replay a trace, or run scenario files.
@@ -174,7 +176,7 @@ def run(
       electionlab run tests/scenarios/bully/textbook.scenario
     """  # noqa: D301
     if all(target.endswith(".scenario") for target in targets):
-        refuse_options(context, "a scenario file", _PROTOCOL, "--json", "--all", "--plot")
+        refuse_options(context, "a scenario file", _PROTOCOL_HEADING, "--json", "--all", "--plot")
         raise typer.Exit(0 if _run_scenarios(map(Path, targets), quiet, rewrite) else 1)
     if len(targets) > 1:
         raise ValueError(
@@ -183,7 +185,7 @@ def run(
         )
     (target,) = targets
     if _is_file_name(target):
-        refuse_options(context, "a trace file", _PROTOCOL, _SCENARIOS)
+        refuse_options(context, "a trace file", _PROTOCOL_HEADING, _SCENARIOS_HEADING)
         check_output_files(plot=plot)
         file = read_trace_file(target)
         try:
@@ -198,7 +200,7 @@ def run(
                 typer.echo("\n".join(narrate(rows, routine=show_routine)))
             raise
         report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
-    refuse_options(context, "a protocol", _SCENARIOS)
+    refuse_options(context, "a protocol", _SCENARIOS_HEADING)
     check_output_files(plot=plot, trace=trace)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
@@ -262,12 +264,12 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
             verdict = "differs"
         typer.echo(f"{shown(file)}: {verdict}", err=True)
         if verdict == "differs":
-            for line in _difference(text.splitlines(), actual.splitlines()):
+            for line in _unified_diff(text.splitlines(), actual.splitlines()):
                 print_lines(f"  {line}", err=True)
     return not differing
 
 
-def _difference(written: list[str], actual: list[str]) -> Iterator[str]:
+def _unified_diff(written: list[str], actual: list[str]) -> Iterator[str]:
     """Returns a unified diff, cut off 500 lines after the first difference."""
     pairs = enumerate(zip(written, actual, strict=False))
     last = 500 + next((i for i, (a, b) in pairs if a != b), min(len(written), len(actual)))
@@ -302,12 +304,12 @@ def list_protocols(
         typer.echo("  options:")
         for entry in about["options"]:
             choices = f" One of {', '.join(entry['choices'])}." if entry["choices"] else ""
-            typer.echo(f"    {entry['name']}={_shown(entry['default'])}")
+            typer.echo(f"    {entry['name']}={_format_option_value(entry['default'])}")
             typer.echo(f"        {entry['doc']}{choices}")
         typer.echo()
 
 
-def _shown(value: Any) -> str:
+def _format_option_value(value: Any) -> str:
     """Formats a value as the user would write it after --option."""
     if isinstance(value, list) and len(value) == 2:
         return ":".join(f"{end:g}" for end in value)

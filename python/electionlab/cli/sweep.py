@@ -35,7 +35,7 @@ from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import Precision, sweep, warnings_of
 
 #: The top-level keys of a sweep file.
-_ENTRIES = (
+_TOP_LEVEL_KEYS = (
     "protocol", "nodes", "options", "experiment", "network", "machine", "faults", "over", "points",
     "zipped", "latin_hypercube", "trials", "seed", "measures", "common_random_numbers", "until",
 )  # fmt: skip
@@ -74,21 +74,21 @@ def read_toml(path: Path) -> dict[str, Any]:
         raise ValueError(f"{path}: not valid TOML: {error}") from None
 
 
-def _setting(value: Any) -> Any:
+def _read_setting(value: Any) -> Any:
     """Converts a value from a TOML file to the form that the library expects.
 
     Lists become tuples, and a table with a "kind" key becomes a `Delay`.
     """
     if isinstance(value, Mapping):
         if "kind" in value:
-            return _delay(value)
-        return {name: _setting(each) for name, each in value.items()}
+            return _read_delay(value)
+        return {name: _read_setting(each) for name, each in value.items()}
     if isinstance(value, list):
-        return tuple(_setting(each) for each in value)
+        return tuple(_read_setting(each) for each in value)
     return value
 
 
-def _delay(value: Mapping[str, Any]) -> Delay:
+def _read_delay(value: Mapping[str, Any]) -> Delay:
     kind = value["kind"]
     if kind not in delays.DELAY_KINDS:
         raise no_such("kind", kind, delays.DELAY_KINDS)
@@ -101,14 +101,14 @@ def _delay(value: Mapping[str, Any]) -> Delay:
     return built
 
 
-def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
+def _read_table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
     value = document.get(name, {})
     if not isinstance(value, Mapping):
         raise ValueError(f"{name}={value!r}: must be a table, [{name}]")
-    return {key: _setting(each) for key, each in value.items()}
+    return {key: _read_setting(each) for key, each in value.items()}
 
 
-def _construct(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
+def _build_from_table(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
     """Calls ``cls`` with the entries of the TOML table ``name``, and rejects unknown keys."""
     known = inspect.signature(cls).parameters
     for key, value in given.items():
@@ -120,7 +120,7 @@ def _construct(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
         raise ValueError(f"[{name}]: {error}") from None
 
 
-def _network(table: dict[str, Any]) -> Any:
+def _read_network(table: dict[str, Any]) -> Any:
     """Builds a `Network` from the TOML table [network] and its [[network.links]] entries."""
     entries, links = table.pop("links", ()), {}
     for entry in entries if isinstance(entries, tuple) else [entries]:
@@ -128,11 +128,13 @@ def _network(table: dict[str, Any]) -> Any:
             raise ValueError(f"network.links={entry!r}: must be a table with sender and receiver")
         ends = [actions.nodes_of(end, entry.pop(end)) for end in ("sender", "receiver")]
         both_ways = truth("both_ways", entry.pop("both_ways", True))
-        links.update(links_between(ends, _construct("network.links", Link, entry), both_ways))
-    return _construct("network", Network, {**table, "links": links or None})
+        links.update(
+            links_between(ends, _build_from_table("network.links", Link, entry), both_ways)
+        )
+    return _build_from_table("network", Network, {**table, "links": links or None})
 
 
-def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
+def _read_experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
     table = document.get("experiment")
     if table is None:
         return None
@@ -142,13 +144,13 @@ def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
     if kind not in _EXPERIMENTS:
         known = meant(kind, _EXPERIMENTS, "its kind must be one of")
         raise ValueError(f"experiment={table!r}: {known}")
-    given = {key: _setting(each) for key, each in table.items() if key != "kind"}
+    given = {key: _read_setting(each) for key, each in table.items() if key != "kind"}
     if table["kind"] == "schedule":
         entries = table.get("actions", [])
         if not isinstance(entries, list):
             raise ValueError(f"experiment.actions={entries!r}: must be a list of tables")
         given["actions"] = [_scheduled_action(entry) for entry in entries]
-    built = _construct("experiment", getattr(experiments, table["kind"]), given)
+    built = _build_from_table("experiment", getattr(experiments, table["kind"]), given)
     assert isinstance(built, experiments.Experiment)
     return built
 
@@ -161,10 +163,10 @@ def _scheduled_action(entry: Any) -> tuple[Any, Any]:
             '{ at_ms = 500, action = "crash", node = "leader" }'
         )
     action = {key: value for key, value in entry.items() if key != "at_ms"}
-    return _setting(entry["at_ms"]), actions.Action(action)
+    return _read_setting(entry["at_ms"]), actions.Action(action)
 
 
-def _over(document: Mapping[str, Any]) -> Any:
+def _read_points(document: Mapping[str, Any]) -> Any:
     """Returns the parameter combinations that a sweep file describes.
 
     The file may have only one of the entries over, points, zipped and latin_hypercube.
@@ -179,18 +181,18 @@ def _over(document: Mapping[str, Any]) -> Any:
         points = document["points"]
         if not isinstance(points, list) or not all(isinstance(p, Mapping) for p in points):
             raise ValueError(f"points={points!r}: must be a list of tables, [[points]]")
-        return [{key: _setting(value) for key, value in point.items()} for point in points]
+        return [{key: _read_setting(value) for key, value in point.items()} for point in points]
     table = document[sampler]
     if not isinstance(table, Mapping):
         raise ValueError(f"{sampler}={table!r}: must be a table, [{sampler}]")
     if sampler == "latin_hypercube":
-        ranges = {k: _setting(v) for k, v in table.items() if k not in ("points", "seed")}
+        ranges = {k: _read_setting(v) for k, v in table.items() if k not in ("points", "seed")}
         return samplers.latin_hypercube(ranges, table.get("points", 0), seed=table.get("seed", 0))
     lists: dict[str, Any] = {}
     for name, values in table.items():
         if not isinstance(values, list):
             raise ValueError(f"{sampler}.{name}={values!r}: must be a list of values")
-        lists[name] = [_setting(value) for value in values]
+        lists[name] = [_read_setting(value) for value in values]
     return samplers.zipped(lists) if sampler == "zipped" else samplers.grid(lists)
 
 
@@ -201,20 +203,20 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         ValueError: An entry is unknown or bad; the message names it.
     """
     for name in document:
-        if name not in _ENTRIES:
+        if name not in _TOP_LEVEL_KEYS:
             raise ValueError(
-                f"{name}: unknown entry; {meant(name, _ENTRIES, 'a sweep file may contain')}"
+                f"{name}: unknown entry; {meant(name, _TOP_LEVEL_KEYS, 'a sweep file may contain')}"
             )
     if "protocol" not in document:
         raise ValueError('protocol: must be given, such as protocol = "raft"')
-    options = _table(document, "options")
+    options = _read_table(document, "options")
     protocol = make_protocol(document["protocol"], document.get("nodes", 5), options)
     arguments: dict[str, Any] = {
         "protocol": protocol,
-        "over": _over(document),
-        "experiment": _experiment(document),
-        "network": _network(_table(document, "network")),
-        "machine": _construct("machine", Machine, _table(document, "machine")),
+        "over": _read_points(document),
+        "experiment": _read_experiment(document),
+        "network": _read_network(_read_table(document, "network")),
+        "machine": _build_from_table("machine", Machine, _read_table(document, "machine")),
     }
     if "faults" in document:
         given = document["faults"]
@@ -225,18 +227,18 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         if name in document:
             arguments[name] = document[name]
     if "until" in document:
-        arguments["until"] = _construct("until", Precision, _table(document, "until"))
+        arguments["until"] = _build_from_table("until", Precision, _read_table(document, "until"))
     return arguments
 
 
 # --- the command ----------------------------------------------------------------------------------
 
-_RUNNING = Heading("Options for a TOML file")
-_PLOTTING = Heading("Options with --plot")
+_TOML_HEADING = Heading("Options for a TOML file")
+_PLOT_HEADING = Heading("Options with --plot")
 
 
 @dataclasses.dataclass(frozen=True)
-class _Plot:
+class _PlotOptions:
     """The options that say how to plot the results."""
 
     measure: Annotated[
@@ -318,20 +320,22 @@ def sweep_command(
     out: Annotated[
         Path | None,
         typer.Option("--out", metavar="FILE", help="The .parquet file for the results (required)."),
-        _RUNNING,
+        _TOML_HEADING,
     ] = None,
     resume: Annotated[
-        bool, typer.Option("--resume", help="Continue an interrupted sweep."), _RUNNING
+        bool, typer.Option("--resume", help="Continue an interrupted sweep."), _TOML_HEADING
     ] = False,
-    threads: Annotated[Threads, _RUNNING] = 0,
+    threads: Annotated[Threads, _TOML_HEADING] = 0,
     trials: Annotated[
-        int | None, typer.Option(help="Trials per point. Overrides the file."), _RUNNING
+        int | None, typer.Option(help="Trials per point. Overrides the file."), _TOML_HEADING
     ] = None,
     seed: Annotated[
-        int | None, typer.Option(help="Random seed. Overrides the file."), _RUNNING
+        int | None, typer.Option(help="Random seed. Overrides the file."), _TOML_HEADING
     ] = None,
     style: Annotated[
-        _Plot, options_from(_Plot, "measure x y statistic formula pool survival scale"), _PLOTTING
+        _PlotOptions,
+        options_from(_PlotOptions, "measure x y statistic formula pool survival scale"),
+        _PLOT_HEADING,
     ],
 ) -> None:
     """Run a parameter sweep, or print and plot the results of one.
@@ -351,10 +355,10 @@ def sweep_command(
     """  # noqa: D301
     check_output_files(plot=plot, out=out)
     if plot is None:
-        refuse_options(context, "a sweep without --plot", _PLOTTING)
+        refuse_options(context, "a sweep without --plot", _PLOT_HEADING)
     style.check(context)
     if file.suffix == ".parquet":
-        refuse_options(context, "saved results", _RUNNING)
+        refuse_options(context, "saved results", _TOML_HEADING)
         if not file.is_file():
             raise ValueError(f"{file}: there is no such file")
         result = Sweep.read_parquet(file)

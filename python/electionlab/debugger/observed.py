@@ -22,7 +22,7 @@ from electionlab.traces.read_only import ReadOnlyTrace
 from electionlab.traces.timeline import cut_spans
 
 Row = dict[str, Any]
-_UNSEEN: Row = {
+_UNSEEN_NODE: Row = {
     "role": "down", "leader": 0, "epoch": 0, "votes": None, "voted_for": 0, "disk": {},
     "memory": {}, "log": None, "unsaved": [], "timers": {}, "epoch_text": "0", "values": [],
 }  # fmt: skip
@@ -70,7 +70,7 @@ def saved_run(
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
     head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}
     head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
-    lines = itertools.chain([head | {"bookmarks": marks}], rows, _states(events, trace))
+    lines = itertools.chain([head | {"bookmarks": marks}], rows, _cluster_states(events, trace))
     if title is None and isinstance(trace, ObservedTrace):
         names = enumerate(trace.recipe["observed"].get("names", ()), start=1)
         server = str(trace.system.get("server", trace.protocol))
@@ -107,12 +107,12 @@ def _timeline(rows: Sequence[Row]) -> Row:
     }
 
 
-def _states(events: Sequence[list[Row]], trace: ReadOnlyTrace) -> Iterator[Row]:
+def _cluster_states(events: Sequence[list[Row]], trace: ReadOnlyTrace) -> Iterator[Row]:
     """Yields the cluster's state before the first event and after each event.
 
     The same dict is updated and yielded every time, so use each state before asking for the next.
     """
-    nodes = {str(node): dict(_UNSEEN) for node in range(1, trace.actors + 1)}
+    nodes = {str(node): dict(_UNSEEN_NODE) for node in range(1, trace.actors + 1)}
     spans = collections.deque(cut_spans(trace))
     pending: dict[str, Row] = {}
     state: Row = {

@@ -120,19 +120,19 @@ def page_of(
     the page shows before its script runs, such as the text of an article.
     """
     live = bool(data) or not all(run.why_replay for run in runs)
-    engine = _block({"id": "engine"}, ENGINE.read_bytes()) if live else ""
+    engine = _data_block({"id": "engine"}, ENGINE.read_bytes()) if live else ""
     blocks = "".join(map(_run_block, runs)) + engine
     for name, value in (data or {}).items():
-        blocks += _block({"data-block": name}, _packed(json.dumps(value)))
+        blocks += _data_block({"data-block": name}, _gzip_text(json.dumps(value)))
     # The Content Security Policy allows only this script and this style sheet, so a malicious trace
     # cannot inject code. 'wasm-unsafe-eval' lets the script compile WebAssembly, but it does not
     # allow eval().
     start, css = "\nstartPage(document);\n", style()
     code, saved = script(with_data=bool(data)) + start, script(with_data=False) + start
-    scripts = " ".join(f"'{_digest(text)}'" for text in dict.fromkeys((code, saved)))
+    scripts = " ".join(f"'{_csp_digest(text)}'" for text in dict.fromkeys((code, saved)))
     scripts += " 'wasm-unsafe-eval'" if live else ""
     policy = (
-        f"default-src 'none'; script-src {scripts}; style-src '{_digest(css)}'; "
+        f"default-src 'none'; script-src {scripts}; style-src '{_csp_digest(css)}'; "
         "img-src data:; worker-src blob:; base-uri 'none'; form-action 'none'"
     )
     return (
@@ -152,20 +152,20 @@ def _run_block(run: SavedRun) -> str:
     # checksum itself when the reader saves the trace.
     *lines, _checksum = run.trace.file_lines()
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
-    return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
+    return _data_block(labels, _gzip_text(run.recording + "\n".join([*lines, ""])))
 
 
-def _packed(text: str) -> bytes:
+def _gzip_text(text: str) -> bytes:
     return gzip.compress(text.encode(), mtime=0)
 
 
-def _block(attributes: dict[str, str], data: bytes) -> str:
+def _data_block(attributes: dict[str, str], data: bytes) -> str:
     named = "".join(f' {name}="{html.escape(value)}"' for name, value in attributes.items())
     text = base64.b64encode(data).decode()
     return f'<script type="application/octet-stream"{named}>{text}</script>\n'
 
 
-def _digest(text: str) -> str:
+def _csp_digest(text: str) -> str:
     return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
 
 

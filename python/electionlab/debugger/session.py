@@ -95,7 +95,9 @@ class Session:
             return {"id": None, "error": "request: must be a dictionary"}
         do = request.get("do")
         try:
-            reply = self._export(request) if do == "export" else self._core.answer(dict(request))
+            reply = (
+                self._export_file(request) if do == "export" else self._core.answer(dict(request))
+            )
         # Catch everything, because a user's protocol may raise any exception and the web page must
         # still get a reply.
         except Exception as error:
@@ -106,22 +108,22 @@ class Session:
 
     def saved(self, title: str | None = None, name: str = "") -> SavedRun:
         """Packs the run that the debugger shows into a `SavedRun`, for a standalone HTML page."""
-        trace, recording = self._trace(), self._core.answer({"do": "record"})
+        trace, recording = self._whole_trace(), self._core.answer({"do": "record"})
         if "error" in recording:
             raise ValueError(recording["error"])
         title = name_of(trace) if title is None else str(title)
         return SavedRun(title, trace, recording["text"], name)
 
-    def _trace(self) -> Trace:
+    def _whole_trace(self) -> Trace:
         """Returns the whole trace of the run that the debugger shows, including undone events."""
         copy = self.cluster.fork()
         copy.seek(self._core.answer({"do": "state"})["last"])
         return copy.trace
 
-    def _export(self, request: Mapping[str, Any]) -> dict[str, Any]:
+    def _export_file(self, request: Mapping[str, Any]) -> dict[str, Any]:
         what = request.get("what")
         if what == "trace":
-            return {"text": "\n".join([*self._trace().file_lines(), ""])}
+            return {"text": "\n".join([*self._whole_trace().file_lines(), ""])}
         if what == "html":
             run = self.saved()
             return {"text": page_of(run.title, [run])}
