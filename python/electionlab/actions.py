@@ -75,22 +75,22 @@ class Action(dict[str, Any]):
 
     def __repr__(self) -> str:
         """Returns the Python call that creates this action."""
-        return _shown_action(self)
+        return _format_action(self)
 
 
-def _shown_delay(value: Any) -> str:
+def _format_delay(value: Any) -> str:
     if isinstance(value, Mapping) and value.get("kind") in DELAY_KINDS:
         return repr(Delay(value))
     return repr(tuple(value) if isinstance(value, list) else value)
 
 
-def _shown_nodes(nodes: Any) -> str:
+def _format_nodes(nodes: Any) -> str:
     return repr(nodes[0] if isinstance(nodes, list) and len(nodes) == 1 else nodes)
 
 
-def _shown_ends(action: Mapping[str, Any], both_ways: bool | None = None) -> list[str]:
+def _format_ends(action: Mapping[str, Any], both_ways: bool | None = None) -> list[str]:
     ends = [end for end in ("sender", "receiver") if end in action]
-    shown = [_shown_nodes(action[end]) for end in ends]
+    shown = [_format_nodes(action[end]) for end in ends]
     if len(ends) == 1:
         shown = [f"{ends[0]}={shown[0]}"]
     if action.get("both_ways", both_ways) != both_ways:
@@ -98,52 +98,52 @@ def _shown_ends(action: Mapping[str, Any], both_ways: bool | None = None) -> lis
     return shown
 
 
-def _shown_fields(fields: Mapping[str, Any]) -> list[str]:
+def _format_fields(fields: Mapping[str, Any]) -> list[str]:
     plain_names = all(name.isidentifier() and not iskeyword(name) for name in fields)
     return [f"{k}={v!r}" for k, v in fields.items()] if plain_names else [f"**{dict(fields)!r}"]
 
 
-def _shown_action(action: Mapping[str, Any]) -> str:
+def _format_action(action: Mapping[str, Any]) -> str:
     kind = action.get("action")
     given = {k: v for k, v in action.items() if k != "action"}
     if kind in ("cut", "heal"):
-        parts = _shown_ends(action, both_ways=False)
+        parts = _format_ends(action, both_ways=False)
     elif kind == "set_link":
-        fields = ", ".join(f"{k}={_shown_delay(v)}" for k, v in given["link"].items())
-        parts = [f"Link({fields})", *_shown_ends(action, both_ways=True)]
+        fields = ", ".join(f"{k}={_format_delay(v)}" for k, v in given["link"].items())
+        parts = [f"Link({fields})", *_format_ends(action, both_ways=True)]
     elif kind == "isolate":
-        parts = [_shown_nodes(given["node"])]
+        parts = [_format_nodes(given["node"])]
     elif kind == "partition" and len(given["groups"]) == 1:
-        kind, parts = "isolate", [_shown_nodes(given["groups"][0])]
+        kind, parts = "isolate", [_format_nodes(given["groups"][0])]
     elif kind == "partition":
         parts = [repr(group) for group in given["groups"]]
     elif kind in ("deliver", "drop", "duplicate", "delay") and isinstance(given["message"], str):
         by = [repr(given["by_ms"])] if kind == "delay" else []
-        parts = [repr(given["message"]), *by, *_shown_ends(action)]
+        parts = [repr(given["message"]), *by, *_format_ends(action)]
     elif kind == "send":
-        parts = [repr(given["message"]), *_shown_ends(action), *_shown_fields(given["fields"])]
+        parts = [repr(given["message"]), *_format_ends(action), *_format_fields(given["fields"])]
     elif kind == "set_state":
-        parts = [repr(given["node"]), *_shown_fields(given["fields"])]
+        parts = [repr(given["node"]), *_format_fields(given["fields"])]
     elif kind == "set_options":
-        parts = [repr(given["node"]), *_shown_fields(given["options"])]
+        parts = [repr(given["node"]), *_format_fields(given["options"])]
     elif kind == "command":
-        arguments = _shown_fields(given.get("fields", {}))
+        arguments = _format_fields(given.get("fields", {}))
         parts = [repr(given["node"]), repr(given["command"]), *arguments]
     elif kind == "at":
-        parts = [repr(given["at_ms"]), _shown_action(given["do"])]
+        parts = [repr(given["at_ms"]), _format_action(given["do"])]
     elif kind == "when":
         condition = [f"{k}={v!r}" for k, v in given["condition"].items()]
-        parts = [_shown_action(given["do"]), *condition]
+        parts = [_format_action(given["do"]), *condition]
     elif kind == "at_random":
         plan = {"every_ms" if k == "interval_ms" else k: v for k, v in given["plan"].items()}
-        inner = _shown_action(plan.pop("do"))
-        parts = [inner, *(f"{k}={_shown_delay(v)}" for k, v in plan.items())]
+        inner = _format_action(plan.pop("do"))
+        parts = [inner, *(f"{k}={_format_delay(v)}" for k, v in plan.items())]
     else:
-        parts = [f"{k}={_shown_delay(v)}" for k, v in given.items()]
+        parts = [f"{k}={_format_delay(v)}" for k, v in given.items()]
     return f"{kind}({', '.join(parts)})"
 
 
-def _inner(action: Any, first: str = "") -> Any:
+def _nested_action(action: Any, first: str = "") -> Any:
     if isinstance(action, _core.Event):
         raise ValueError(
             f"action={action!r}: has happened already, because the cluster's methods act at once; "
@@ -154,7 +154,7 @@ def _inner(action: Any, first: str = "") -> Any:
     return action
 
 
-def _action(kind: str, **entries: Any) -> Action:
+def _make_action(kind: str, **entries: Any) -> Action:
     if kind != "isolate" and isinstance(node := entries.get("node"), (list, tuple, set, range)):
         raise ValueError(f"node={node!r}: must be one node; call {kind} once for each")
     return Action({"action": kind, **{k: plain(v) for k, v in entries.items() if v is not None}})
@@ -183,7 +183,7 @@ def nodes_of(name: str, nodes: NodesLike) -> list[Label]:
     return [*sorted(numbers), *(sorted(names) if isinstance(nodes, (set, frozenset)) else names)]
 
 
-def _ends(
+def _link_ends(
     kind: str, sender: NodesLike | None, receiver: NodesLike | None
 ) -> dict[str, list[Label]]:
     if sender is None and receiver is None:
@@ -209,7 +209,7 @@ def crash(
         restart_after_ms: Restart the node after this time. By default it stays down.
         lose_disk: Restart it with an empty disk.
     """
-    return _action(
+    return _make_action(
         "crash", node=node, restart_after_ms=restart_after_ms, lose_disk=_lose_disk_entry(lose_disk)
     )
 
@@ -217,7 +217,7 @@ def crash(
 @explained
 def restart(node: NodeLike, *, lose_disk: bool = False) -> Action:
     """Restarts a crashed node. It keeps its disk unless ``lose_disk`` is true."""
-    return _action("restart", node=node, lose_disk=_lose_disk_entry(lose_disk))
+    return _make_action("restart", node=node, lose_disk=_lose_disk_entry(lose_disk))
 
 
 @explained
@@ -226,19 +226,19 @@ def pause(node: NodeLike, *, resume_after_ms: float | None = None) -> Action:
 
     Its events are queued until `resume` is called or ``resume_after_ms`` has passed.
     """
-    return _action("pause", node=node, resume_after_ms=resume_after_ms)
+    return _make_action("pause", node=node, resume_after_ms=resume_after_ms)
 
 
 @explained
 def resume(node: NodeLike) -> Action:
     """Resumes a paused node, which then handles its queued events in order."""
-    return _action("resume", node=node)
+    return _make_action("resume", node=node)
 
 
 @explained
 def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
     """Starts a node for the first time, after ``after_ms``. Overrides ``Machine.start_ms``."""
-    return _action("start", node=node, after_ms=after_ms)
+    return _make_action("start", node=node, after_ms=after_ms)
 
 
 @explained
@@ -262,7 +262,7 @@ def partition(*groups: NodesLike) -> Action:
             f"groups={sides!r}: must be two or more groups with nodes in each; isolate cuts one "
             "group off from all others"
         )
-    return _action("partition", groups=sides)
+    return _make_action("partition", groups=sides)
 
 
 @explained
@@ -271,7 +271,7 @@ def isolate(node: NodesLike) -> Action:
     alone = nodes_of("node", node)
     if not alone:
         raise ValueError(f"node={node!r}: must be a node or a group with nodes in it")
-    return _action("isolate", node=alone)
+    return _make_action("isolate", node=alone)
 
 
 @explained
@@ -288,7 +288,7 @@ def cut(
         receiver: One or more nodes.
         both_ways: Also cut the opposite direction.
     """
-    ends = _ends("cut", sender, receiver)
+    ends = _link_ends("cut", sender, receiver)
     return Action({"action": "cut", **ends, "both_ways": both_ways})
 
 
@@ -306,8 +306,10 @@ def heal(
         receiver: One or more nodes.
         both_ways: Also restore the opposite direction.
     """
-    ends = _ends("heal", sender, receiver)
-    return Action({"action": "heal", **ends, "both_ways": both_ways}) if ends else _action("heal")
+    ends = _link_ends("heal", sender, receiver)
+    return (
+        Action({"action": "heal", **ends, "both_ways": both_ways}) if ends else _make_action("heal")
+    )
 
 
 @explained
@@ -322,7 +324,7 @@ def set_link(
     if not isinstance(link, Link):
         raise ValueError(f"link={link!r}: must be an electionlab.Link")
     settings = Link(**{f.name: getattr(link, f.name) for f in dataclasses.fields(Link)})
-    ends = _ends("set_link", sender, receiver)
+    ends = _link_ends("set_link", sender, receiver)
     return Action({"action": "set_link", "link": plain(settings), **ends, "both_ways": both_ways})
 
 
@@ -339,22 +341,22 @@ def set_clock(
         drift_ppm: Make both clocks run fast by this many parts per million. By default they keep
             their rate.
     """
-    return _action("set_clock", node=node, offset_ms=offset_ms, drift_ppm=drift_ppm)
+    return _make_action("set_clock", node=node, offset_ms=offset_ms, drift_ppm=drift_ppm)
 
 
 @explained
 def slow(node: NodeLike, processing_ms: DelayLike) -> Action:
     """Makes a node take ``processing_ms`` to handle each message. Pass 0 to make it fast again."""
-    return _action("slow", node=node, processing_ms=processing_ms)
+    return _make_action("slow", node=node, processing_ms=processing_ms)
 
 
 @explained
 def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
     """Makes each of a node's durable writes take ``write_delay_ms`` from now on."""
-    return _action("set_disk", node=node, write_delay_ms=write_delay_ms)
+    return _make_action("set_disk", node=node, write_delay_ms=write_delay_ms)
 
 
-def _message(
+def _message_selector(
     message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
 ) -> dict[str, Any]:
     """Returns the fields that tell an action which message in flight it applies to."""
@@ -400,7 +402,7 @@ def deliver(
     """
     if isinstance(message, PendingEvent) and message.kind == "timer":
         return fire(message)
-    return _action("deliver", **_message(message, sender, receiver, copy))
+    return _make_action("deliver", **_message_selector(message, sender, receiver, copy))
 
 
 @explained
@@ -412,7 +414,7 @@ def drop(
     copy: int | None = None,
 ) -> Action:
     """Drops a message in flight. Takes the same arguments as `deliver`."""
-    return _action("drop", **_message(message, sender, receiver, copy))
+    return _make_action("drop", **_message_selector(message, sender, receiver, copy))
 
 
 @explained
@@ -424,7 +426,7 @@ def duplicate(
     copy: int | None = None,
 ) -> Action:
     """Duplicates a message in flight. Takes the same arguments as `deliver`."""
-    return _action("duplicate", **_message(message, sender, receiver, copy))
+    return _make_action("duplicate", **_message_selector(message, sender, receiver, copy))
 
 
 @explained
@@ -437,7 +439,7 @@ def delay(
     copy: int | None = None,
 ) -> Action:
     """Delays a message in flight by ``by_ms``. See `deliver` for the other arguments."""
-    return _action("delay", **_message(message, sender, receiver, copy), by_ms=by_ms)
+    return _make_action("delay", **_message_selector(message, sender, receiver, copy), by_ms=by_ms)
 
 
 @explained
@@ -468,7 +470,7 @@ def tick(node: NodeLike, for_ms: float) -> Action:
         node: The node whose time advances.
         for_ms: How much time passes. The action ends early if timers have fired 100,000 times.
     """
-    return _action("tick", node=node, for_ms=for_ms)
+    return _make_action("tick", node=node, for_ms=for_ms)
 
 
 @explained
@@ -483,7 +485,7 @@ def set_timer(
         after_ms: The time until it expires, on the node's own clock.
         about: The peer, if the node has one such timer per peer.
     """
-    return _action("set_timer", node=node, timer=timer, after_ms=after_ms, about=about)
+    return _make_action("set_timer", node=node, timer=timer, after_ms=after_ms, about=about)
 
 
 @explained
@@ -549,8 +551,8 @@ def fire(
     if isinstance(node, PendingEvent):
         if node.kind != "timer" or timer:
             raise ValueError(f"node={node!r}: must be a node and a timer's name, or a timer")
-        return _action("fire", node=node.node, timer=node.timer, about=node.peer)
-    return _action("fire", node=node, timer=timer, about=about)
+        return _make_action("fire", node=node.node, timer=node.timer, about=node.peer)
+    return _make_action("fire", node=node, timer=timer, about=about)
 
 
 def _check_field(name: str, value: Any) -> None:
@@ -591,7 +593,7 @@ def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
 @explained
 def at(at_ms: float, action: Action) -> Action:
     """Schedules an action for a time, in milliseconds since the start of the run."""
-    return _action("at", at_ms=at_ms, do=_inner(action, "a time and then "))
+    return _make_action("at", at_ms=at_ms, do=_nested_action(action, "a time and then "))
 
 
 @explained
@@ -635,7 +637,7 @@ def when(
         }.items()
         if v is not None
     }
-    return _action("when", condition=condition, do=_inner(action))
+    return _make_action("when", condition=condition, do=_nested_action(action))
 
 
 @explained
@@ -685,7 +687,7 @@ def at_random(
             _core.check_distribution(plain(value), name)
 
     plan = {
-        "do": _inner(action),
+        "do": _nested_action(action),
         "interval_ms": spread(every_ms),
         "repair_after_ms": spread(repair_after_ms),
         "from_ms": from_ms,
@@ -693,7 +695,7 @@ def at_random(
         "keep_up": keep_up,
         "seed": seed,
     }
-    return _action("at_random", plan={k: v for k, v in plan.items() if v is not None})
+    return _make_action("at_random", plan={k: v for k, v in plan.items() if v is not None})
 
 
 suggest_names(__name__)

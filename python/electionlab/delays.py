@@ -98,20 +98,20 @@ class Delay:
 DelayLike = float | tuple[float, float] | Delay
 
 
-def _delay(kind: str, **parameters: Any) -> Delay:
+def _make_delay(kind: str, **parameters: Any) -> Delay:
     return Delay(_core.check_distribution({"kind": kind, **parameters}, kind))
 
 
 @explained
 def exponential(mean_ms: float, *, min_ms: float = 0.0) -> Delay:
     """A delay of ``min_ms`` plus an exponentially distributed time with mean ``mean_ms``."""
-    return _delay("exponential", mean_ms=mean_ms, min_ms=min_ms)
+    return _make_delay("exponential", mean_ms=mean_ms, min_ms=min_ms)
 
 
 @explained
 def normal(mean_ms: float, deviation_ms: float, *, min_ms: float = 0.0) -> Delay:
     """A normally distributed delay, cut off below ``min_ms``."""
-    return _delay("normal", mean_ms=mean_ms, deviation_ms=deviation_ms, min_ms=min_ms)
+    return _make_delay("normal", mean_ms=mean_ms, deviation_ms=deviation_ms, min_ms=min_ms)
 
 
 @explained
@@ -120,7 +120,7 @@ def lognormal(median_ms: float, sigma: float, *, min_ms: float = 0.0) -> Delay:
 
     ``sigma`` is the standard deviation of the logarithm.
     """
-    return _delay("lognormal", median_ms=median_ms, sigma=sigma, min_ms=min_ms)
+    return _make_delay("lognormal", median_ms=median_ms, sigma=sigma, min_ms=min_ms)
 
 
 @explained
@@ -129,7 +129,7 @@ def pareto(scale_ms: float, shape: float, *, min_ms: float = 0.0) -> Delay:
 
     It is ``min_ms + scale_ms * (U ** (-1 / shape) - 1)``, where U is uniform between 0 and 1.
     """
-    return _delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
+    return _make_delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
 
 
 @explained
@@ -141,7 +141,7 @@ def hyperexponential(
     It is ``min_ms`` plus an exponentially distributed time. The mean of that time is
     ``tail_mean_ms`` with probability ``tail_probability``, and ``mean_ms`` otherwise.
     """
-    return _delay(
+    return _make_delay(
         "hyperexponential",
         mean_ms=mean_ms,
         tail_mean_ms=tail_mean_ms,
@@ -158,7 +158,7 @@ def empirical(quantiles_ms: Sequence[float]) -> Delay:
     """
     if isinstance(quantiles_ms, (str, bytes, Mapping)) or not isinstance(quantiles_ms, Iterable):
         raise ValueError(f"quantiles_ms={quantiles_ms!r}: must be a list of numbers, ascending")
-    return _delay("empirical", quantiles_ms=list(quantiles_ms))
+    return _make_delay("empirical", quantiles_ms=list(quantiles_ms))
 
 
 @explained
@@ -172,7 +172,7 @@ def percentiles(
     given percentiles, so the delay has no upper limit. Values below ``min_ms`` are raised to it.
     """
     pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
-    return _delay("percentiles", times_ms=pairs, min_ms=min_ms)
+    return _make_delay("percentiles", times_ms=pairs, min_ms=min_ms)
 
 
 @explained

@@ -126,7 +126,7 @@ def no_attribute(
 def suggest_attributes(cls: type) -> None:
     """Makes an unknown attribute of the class's objects suggest the right one.
 
-    If the class has a method ``_elsewhere``, it supplies that argument of `no_attribute`.
+    If the class has a method ``_attribute_hints``, it supplies that argument of `no_attribute`.
     """
 
     def __getattr__(self: object, name: str) -> Any:
@@ -134,7 +134,7 @@ def suggest_attributes(cls: type) -> None:
             # Python also calls this hook if a property has raised an AttributeError. Repeating the
             # lookup raises the original error.
             return object.__getattribute__(self, name)
-        elsewhere = getattr(type(self), "_elsewhere", lambda _: None)(self)
+        elsewhere = getattr(type(self), "_attribute_hints", lambda _: None)(self)
         raise no_attribute(type(self).__name__, name, dir(self), elsewhere)
 
     cls.__getattr__ = __getattr__  # type: ignore[attr-defined]

@@ -66,7 +66,7 @@ if TYPE_CHECKING:
 DEFAULT_MAX_EVENTS = 10_000_000
 
 # Names to which an assignment would have no effect on the run, each with what to use instead.
-_FIXED = {
+_FIXED_ATTRIBUTES = {
     "seed": "Cluster(protocol, seed=...)",
     "protocol": "set_options, or a new Cluster",
     "network": "set_link",
@@ -91,7 +91,7 @@ def _checked_action(action: Any) -> dict[str, Any]:
     return dict(action)
 
 
-def _holds(condition: Callable[[Any], Any], cluster: Cluster) -> bool:
+def _condition_holds(condition: Callable[[Any], Any], cluster: Cluster) -> bool:
     """Asks the ``until`` of `Cluster.run` for the first time, and checks that it fits."""
     try:
         return bool(condition(cluster))
@@ -153,7 +153,7 @@ def _log_end(node: Node) -> tuple[int, int]:
     return (node.log[-1].term, node.log[-1].index) if node.log else (0, 0)
 
 
-def _state(name: str, text: str) -> Any:
+def _engine_property(name: str, text: str) -> Any:
     """Turns the C++ engine's method ``name`` into a property with the docstring ``text``."""
     ask = getattr(_core.Cluster, name)
     return property(ask, doc=text)
@@ -260,9 +260,13 @@ class Cluster(Interventions, _core.Cluster):
     # The event count and the seed of each fork with a seed that has led to this cluster.
     _fork_seeds: tuple[int, ...] = ()
 
-    config = _state("config", "The network, machines, seed and schedule, including defaults.")
-    fingerprint = _state("fingerprint", "A 64-bit hash of all state that affects the future.")
-    violations = _state("violations", "Every broken invariant, as dictionaries.")
+    config = _engine_property(
+        "config", "The network, machines, seed and schedule, including defaults."
+    )
+    fingerprint = _engine_property(
+        "fingerprint", "A 64-bit hash of all state that affects the future."
+    )
+    violations = _engine_property("violations", "Every broken invariant, as dictionaries.")
 
     @property
     def options(self) -> dict[str, Any]:  # type: ignore[override]
@@ -332,7 +336,7 @@ class Cluster(Interventions, _core.Cluster):
         if callable(until):
             condition = until
             whole_number("max_events", max_events, 0)
-            if _holds(condition, self):
+            if _condition_holds(condition, self):
                 return True
             return self._run(end, max_events, stop, lambda _: bool(condition(self)))
         if isinstance(until, Mapping):
@@ -530,7 +534,7 @@ class Cluster(Interventions, _core.Cluster):
         if not (elected := self._new_leader_id((after, False, wanted[2]))):
             return NoLeader(f"no new leader within {within}: {self.explain()}", self.now)
         leader = self.labels[elected - 1]
-        others = [f"node {node}" for node in self._not_following(leader)]
+        others = [f"node {node}" for node in self._nodes_not_following(leader)]
         why = f"it is not followed by {', '.join(others)}" if others else self._explain()[1]
         return NoLeader(f"no agreement on node {leader} within {within}: {why}", self.now)
 
@@ -548,7 +552,7 @@ class Cluster(Interventions, _core.Cluster):
         ]
         return min(max(60_000.0, 3.0 * max(times, default=0)), MAX_MS - self.now)
 
-    def _not_following(self, leader: Label) -> list[Label]:
+    def _nodes_not_following(self, leader: Label) -> list[Label]:
         """Returns the live nodes, services apart, that do not follow ``leader``."""
         views = ((node, *self.view(node)) for node in self.labels[: self.members])
         absent = ("down", "paused")
@@ -594,7 +598,7 @@ class Cluster(Interventions, _core.Cluster):
             leader = self._as_leader(self.leader)
             epoch = f" ({leader.epoch_word} {leader.epoch})" if leader.epoch else ""
             # A machine that is not in the leader's configuration need not follow it.
-            who = "member" if self._not_following(leader.node) else "node"
+            who = "member" if self._nodes_not_following(leader.node) else "node"
             rest = f"and every live {who} follows it" if state == "agreed" else f"but {text}"
             text = f"node {leader.node} is the leader{epoch}, {rest}"
         elif state != "impossible":
@@ -910,10 +914,10 @@ class Cluster(Interventions, _core.Cluster):
         if not self.records:
             raise ValueError("a cluster with record=False cannot be pickled")
         made_by = (self._recipe(), self.protocol, self.fingerprint)
-        return type(self)._unpickled, made_by, self._own_attributes() or None
+        return type(self)._from_pickle, made_by, self._own_attributes() or None
 
     @classmethod
-    def _unpickled(cls, recipe: Mapping[str, Any], protocol: Any, fingerprint: int) -> Self:
+    def _from_pickle(cls, recipe: Mapping[str, Any], protocol: Any, fingerprint: int) -> Self:
         cluster = cls._from_recipe(recipe, protocol)
         if cluster.fingerprint != fingerprint:
             raise changed_by_replay("cluster")
@@ -1126,11 +1130,11 @@ class Cluster(Interventions, _core.Cluster):
 
         def __setattr__(self, name: str, value: Any) -> None:
             # A subclass may keep its own attributes under these names.
-            if name in _FIXED and type(self) is Cluster and "_observers" in vars(self):
-                raise AttributeError(f"{name} cannot be assigned; use {_FIXED[name]}")
+            if name in _FIXED_ATTRIBUTES and type(self) is Cluster and "_observers" in vars(self):
+                raise AttributeError(f"{name} cannot be assigned; use {_FIXED_ATTRIBUTES[name]}")
             super().__setattr__(name, value)
 
-    def _elsewhere(self) -> dict[str, str]:
+    def _attribute_hints(self) -> dict[str, str]:
         metrics = self.metrics if "seed" in vars(self) else ()  # none before __init__
         return {name: f'metrics["{name}"]' for name in metrics} | {
             name: f"trace.{name}" for name in dir(Trace) if not name.startswith("_")

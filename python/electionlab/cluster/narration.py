@@ -22,7 +22,7 @@ _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
 # The kinds of trace rows that a routine event, such as a heartbeat, produces. If an event has a row
 # of any other kind, such as a change of role, `narrate` always shows the event.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
-_DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
+_DETAIL_LINE = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 
 
 def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
@@ -56,7 +56,7 @@ def narrate(trace: Trace, *, routine: bool = False) -> Iterator[str]:
         for line in _merge_sends(trace, rows, lines):
             # An indented line describes an effect of the event above it and has the same timestamp.
             # So replace the repeated timestamp with spaces.
-            detail = _DETAIL.fullmatch(line)
+            detail = _DETAIL_LINE.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
         steps_were = "step was" if hidden == 1 else "steps were"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from electionlab._core import Cluster, Event
 
-_TARGETS = ("leader", "follower", "random", "trigger")
+_SYMBOLIC_TARGETS = ("leader", "follower", "random", "trigger")
 
 
 def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> str:
@@ -22,7 +22,7 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
         )
     if kind in ("cut", "heal", "partition", "isolate"):
         return _why_no_link_changed(action)
-    if target in _TARGETS and event.node is None:
+    if target in _SYMBOLIC_TARGETS and event.node is None:
         if target == "leader":
             return "no node leads now; call run_until_leader() first"
         if kind in ("restart", "resume"):
@@ -75,13 +75,13 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
         if now and "leader" in named:
             unnamed.discard(cluster.leader)
             named.remove("leader")
-        if len(unnamed) > sum(node in _TARGETS for node in named):
+        if len(unnamed) > sum(node in _SYMBOLIC_TARGETS for node in named):
             yield (
                 f"partition: the nodes {sorted(unnamed)} are in no group, so they keep their links "
                 "to all sides. Put them into a group, or use cut(one, other, both_ways=True) for a "
                 "partial partition"
             )
-        sides = [[node for node in group if node not in _TARGETS] for group in groups]
+        sides = [[node for node in group if node not in _SYMBOLIC_TARGETS] for group in groups]
         if now and "leader" in {node for group in groups for node in group}:
             sides = [[node for node in side if node != cluster.leader] for side in sides]
         if now and any(_is_split(cluster, side) for side in sides):

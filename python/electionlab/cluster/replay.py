@@ -78,7 +78,7 @@ def replayed(
         ReplayError: The file is intact, but does not replay.
         TraceError: The file contradicts itself or exceeds the limits, or ``protocol`` is wrong.
     """
-    recipe = _recipe(file)
+    recipe = _read_recipe(file)
     limit = ReplayLimit(len(file.rows))
     comparison = _Comparison(file, limit)
     try:
@@ -124,7 +124,7 @@ def _replay_error(file: TraceFile, what: str) -> ReplayError:
     return ReplayError(f"{file.name}: altered: it names this version, but does not replay: {what}")
 
 
-def _recipe(file: TraceFile) -> dict[str, Any]:
+def _read_recipe(file: TraceFile) -> dict[str, Any]:
     """Validates a trace file's header, and returns the entries that a replay needs."""
     header, name = file.header, file.name
     if "observed" in header:
@@ -164,7 +164,7 @@ class _Comparison:
     def __init__(self, file: TraceFile, limit: ReplayLimit) -> None:
         self._file = file
         self._rows = io.BytesIO(file.rows)
-        self._compared = 0
+        self._rows_compared = 0
         self._next_comparison = 0
         self._limit = limit
 
@@ -177,19 +177,19 @@ class _Comparison:
         """
         self._limit.check()
         if cluster.event_count >= self._next_comparison:
-            self._compare(cluster.trace)
+            self._compare_rows(cluster.trace)
             self._next_comparison = cluster.event_count * 9 // 8 + 1
 
     def end(self, cluster: Cluster) -> None:
         trace = cluster.trace
-        self._compare(trace)
+        self._compare_rows(trace)
         if self._rows.read(1) or trace.hash != self._file.header["hash"]:
             raise ValueError("its rows do not match the replay")
 
-    def _compare(self, trace: Trace) -> None:
-        for made in trace.row_lines(self._compared):
+    def _compare_rows(self, trace: Trace) -> None:
+        for made in trace.row_lines(self._rows_compared):
             if self._rows.readline() != made.encode() + b"\n":
-                raise ValueError(f"line {self._compared + 2} does not match the replay")
-            self._compared += 1
-            if self._compared % 1000 == 0:
+                raise ValueError(f"line {self._rows_compared + 2} does not match the replay")
+            self._rows_compared += 1
+            if self._rows_compared % 1000 == 0:
                 self._limit.check()

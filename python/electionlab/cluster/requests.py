@@ -19,10 +19,14 @@ _REFUSALS = {
     "not_a_contender", "not_in_election", "skips_snapshot",
 }  # fmt: skip
 #: What each command makes of its member.
-_MEMBERSHIP = {"AddVoter": "a voter", "AddLearner": "a learner", "RemoveMember": "not a member"}
+_MEMBERSHIP_WORDS = {
+    "AddVoter": "a voter",
+    "AddLearner": "a learner",
+    "RemoveMember": "not a member",
+}
 
 
-def _commands(about: Mapping[str, Any]) -> list[str]:
+def _command_names(about: Mapping[str, Any]) -> list[str]:
     return [command["name"] for command in about["commands"]]
 
 
@@ -37,9 +41,9 @@ def request(
     """
     protocol = cluster.protocol
     built_in = isinstance(protocol, Protocol)
-    known = _commands(protocol.about) if isinstance(protocol, Protocol) else protocol.commands
+    known = _command_names(protocol.about) if isinstance(protocol, Protocol) else protocol.commands
     if name not in known:
-        able = [cls.__name__ for cls in PROTOCOLS.values() if name in _commands(cls.about)]
+        able = [cls.__name__ for cls in PROTOCOLS.values() if name in _command_names(cls.about)]
         raise ValueError(
             f"{method}: {type(protocol).__name__} has no command {name!r}; use {', '.join(able)} "
             "or a protocol of your own that declares it"
@@ -68,7 +72,7 @@ def why_refused(cluster: Cluster, action: dict[str, Any]) -> str | None:
     for name, row in notes.items():
         if name.startswith("refuses_") or name in _REFUSALS:
             return f"node {row['node']} {row['text']}"
-    wanted = _MEMBERSHIP.get(action["command"])
+    wanted = _MEMBERSHIP_WORDS.get(action["command"])
     if wanted and "accepts_change" in notes and "answers_change_replaced" not in notes:
         member = label_of(action["fields"]["member"])
         members = cluster.node(notes["accepts_change"]["node"])["configurations"][-1]["members"]

@@ -16,9 +16,9 @@ Points = npt.NDArray[np.float64]
 Links = set[tuple[int, int]]
 
 # Stress majorization needs n^2 operations per iteration, so a larger graph is drawn on a circle.
-_MAX_MAJORIZED = 400
+_MAX_MAJORIZED_NODES = 400
 # For a graph of at most this many nodes, several layouts are computed and the clearest one is used.
-_MAX_COMPARED = 40
+_MAX_COMPARED_NODES = 40
 
 
 def reading_order(topology: Topology) -> tuple[Label, ...]:
@@ -68,14 +68,14 @@ def positions(
     around = {(at, at + 1) for at in range(count - 1)} | {(0, count - 1)}
     ring = links == around and len(topology.edges or ()) >= count
     uniform = not links or 3 <= len(links) == math.comb(count, 2)
-    points = None if ring or uniform else _shape(count, links)
+    points = None if ring or uniform else _place_graph(count, links)
     if points is None:
-        inside = np.zeros((1, 2)) if extra == 1 else 0.4 * _circle(extra, shift=0.5)
-        points = np.vstack([_circle(count), inside])
+        inside = np.zeros((1, 2)) if extra == 1 else 0.4 * _circle_points(extra, shift=0.5)
+        points = np.vstack([_circle_points(count), inside])
     elif extra:
         across = np.linspace(-1, 1, extra + 2)[1:-1]
         below = np.column_stack([across, np.full(extra, points[:, 1].min() - 0.7)])
-        points = _fitted(np.vstack([points, below]))
+        points = _centre_and_scale(np.vstack([points, below]))
     nodes = (*order, *services)
     # Adding 0.0 turns -0.0 into 0.0.
     rounded = (points.round(6) + 0.0).tolist()
@@ -87,7 +87,7 @@ def _links(topology: Topology, place: dict[Label, int]) -> Links:
     return {(min(pair), max(pair)) for pair in ends}
 
 
-def _columns(count: int, links: Links) -> int | None:
+def _grid_columns(count: int, links: Links) -> int | None:
     """Returns the number of columns if the links form a grid row by row. A line has one row."""
     widest = max((b - a for a, b in links), default=1)
     columns = count if widest == 1 else widest
@@ -96,35 +96,38 @@ def _columns(count: int, links: Links) -> int | None:
     return columns if links == across | down else None
 
 
-def _circle(count: int, shift: float = 0.0) -> Points:
+def _circle_points(count: int, shift: float = 0.0) -> Points:
     angle = 2 * np.pi * (np.arange(count) + shift) / max(count, 1)
     return np.column_stack([np.sin(angle), np.cos(angle)])
 
 
-def _fitted(points: Points) -> Points:
+def _centre_and_scale(points: Points) -> Points:
     """Centres the points, and scales them so that their longer side reaches from -1 to 1."""
     centred: Points = points - (points.min(axis=0) + points.max(axis=0)) / 2
     return centred / (float(np.abs(centred).max()) or 1.0)
 
 
-def _shape(count: int, links: Links) -> Points | None:
+def _place_graph(count: int, links: Links) -> Points | None:
     """Places a graph that is not a ring. Returns None if the graph is too large for that."""
-    if columns := _columns(count, links):
+    if columns := _grid_columns(count, links):
         down, across = np.divmod(np.arange(count, dtype=float), columns)
-        return _fitted(np.column_stack([across, -down]))
+        return _centre_and_scale(np.column_stack([across, -down]))
     degrees = np.bincount([end for link in links for end in link], minlength=count)
     if 3 <= len(links) == degrees.max() == count - 1:
-        return np.insert(_circle(count - 1), degrees.argmax(), 0.0, axis=0)
-    if count > _MAX_MAJORIZED:
+        return np.insert(_circle_points(count - 1), degrees.argmax(), 0.0, axis=0)
+    if count > _MAX_MAJORIZED_NODES:
         return None
-    hops = _hops(count, links)
-    layouts = [_fitted(_upright(_majorized(start, hops), links)) for start in _starts(hops)]
+    hops = _hop_counts(count, links)
+    layouts = [
+        _centre_and_scale(_rotate_upright(_majorize_stress(start, hops), links))
+        for start in _starting_layouts(hops)
+    ]
     if len(layouts) == 1:
         return layouts[0]
-    return min(layouts, key=lambda points: _clutter(points, links))
+    return min(layouts, key=lambda points: _rate_clutter(points, links))
 
 
-def _hops(count: int, links: Links) -> Points:
+def _hop_counts(count: int, links: Links) -> Points:
     """Returns the lengths of all shortest paths (Floyd and Warshall).
 
     Two nodes without a path between them count as one hop farther apart than any other two.
@@ -138,7 +141,7 @@ def _hops(count: int, links: Links) -> Points:
     return np.where(np.isinf(hops), hops[np.isfinite(hops)].max() + 1, hops)
 
 
-def _starts(hops: Points) -> Iterator[Points]:
+def _starting_layouts(hops: Points) -> Iterator[Points]:
     """Yields the layouts from which the majorization starts, the preferred one first."""
     count = len(hops)
     # The golden angle gives every node its own small offset, so that no two nodes coincide.
@@ -150,17 +153,17 @@ def _starts(hops: Points) -> Iterator[Points]:
     north = int(np.minimum(hops[west], hops[east]).argmax())
     south = int(hops[[west, east, north]].min(axis=0).argmax())
     yield np.column_stack([hops[west] - hops[east], hops[south] - hops[north]]) + 0.1 * offsets
-    if count > _MAX_COMPARED:
+    if count > _MAX_COMPARED_NODES:
         return
-    yield _circle(count)
+    yield _circle_points(count)
     # Two concentric circles suit many symmetric graphs, such as Petersen's.
     if count % 2 == 0:
-        yield np.vstack([_circle(count // 2), 0.5 * _circle(count // 2)])
+        yield np.vstack([_circle_points(count // 2), 0.5 * _circle_points(count // 2)])
     # NumPy guarantees that this generator gives the same numbers in every version.
     yield from np.random.RandomState(0).uniform(-1, 1, (5, count, 2))
 
 
-def _majorized(points: Points, hops: Points) -> Points:
+def _majorize_stress(points: Points, hops: Points) -> Points:
     """Moves the points until their distances approximate ``hops``.
 
     Source: Gansner, Koren and North, Graph Drawing by Stress Majorization, 2004, section 2.
@@ -182,7 +185,7 @@ def _majorized(points: Points, hops: Points) -> Points:
     return points
 
 
-def _upright(points: Points, links: Links) -> Points:
+def _rotate_upright(points: Points, links: Links) -> Points:
     """Rotates a layout whose links meet at right angles, so that they run across and down."""
     spots = points[:, 0] + 1j * points[:, 1]
     # Raising a direction to the fourth power makes directions equal that differ by right angles.
@@ -192,7 +195,7 @@ def _upright(points: Points, links: Links) -> Points:
     return np.column_stack([spots.real, spots.imag])
 
 
-def _clutter(points: Points, links: Links) -> tuple[float, int]:
+def _rate_clutter(points: Points, links: Links) -> tuple[float, int]:
     """Rates a layout: first by how close nodes come to other nodes' links, then by crossings."""
     one, other = np.array(sorted(links), dtype=int).reshape(-1, 2).T
     spots = points[:, 0] + 1j * points[:, 1]

@@ -41,7 +41,7 @@ class Quorum:
     @classmethod
     def at_least(cls, nodes: int, *, unsafe: bool = False) -> Quorum:
         """Creates a quorum system that accepts any set of at least ``nodes`` nodes."""
-        return cls(_spec("at_least", nodes, unsafe))
+        return cls(_quorum_spec("at_least", nodes, unsafe))
 
     @classmethod
     def weighted(
@@ -59,7 +59,7 @@ class Quorum:
             needed: The required weight. The default is more than half of the total.
             unsafe: Allow quorums that share no node.
         """
-        spec = _spec(
+        spec = _quorum_spec(
             "weights", dict(weights) if isinstance(weights, Mapping) else list(weights), unsafe
         )
         return cls(spec if needed is None else {**spec, "needed": needed})
@@ -67,7 +67,7 @@ class Quorum:
     @classmethod
     def sets(cls, quorums: Iterable[Iterable[int | str]], *, unsafe: bool = False) -> Quorum:
         """Creates a quorum system that accepts any superset of one of the given sets of nodes."""
-        return cls(_spec("sets", [list(nodes) for nodes in quorums], unsafe))
+        return cls(_quorum_spec("sets", [list(nodes) for nodes in quorums], unsafe))
 
     @classmethod
     def grid(cls, rows: int, columns: int, *, unsafe: bool = False) -> Quorum:
@@ -80,8 +80,8 @@ class Quorum:
             columns: The number of columns, from 1 to 32.
             unsafe: Has no effect, because a row and a column always meet.
         """
-        return cls(_spec("grid", [rows, columns], unsafe))
+        return cls(_quorum_spec("grid", [rows, columns], unsafe))
 
 
-def _spec(kind: str, value: Any, unsafe: bool) -> dict[str, Any]:
+def _quorum_spec(kind: str, value: Any, unsafe: bool) -> dict[str, Any]:
     return {kind: value, **({"unsafe": True} if unsafe else {})}

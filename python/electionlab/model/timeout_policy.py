@@ -153,9 +153,9 @@ class TimeoutPolicy:
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, TimeoutPolicy):
             return NotImplemented
-        return type(self) is type(other) and self._compared() == other._compared()
+        return type(self) is type(other) and self._comparison_key() == other._comparison_key()
 
-    def _compared(self) -> tuple[Any, str]:
+    def _comparison_key(self) -> tuple[Any, str]:
         """Returns the parameters as plain data, and the code of those that are functions."""
         given = self._parameters()
         return shown_state(given), code_hash([each for each in given.values() if callable(each)])
@@ -302,10 +302,10 @@ class _LoadedPolicy(TimeoutPolicy):
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Pickle cannot import this class, so another process loads the library again.
-        return _restored, (self._build, self.library, self._parameters())
+        return _restore_policy, (self._build, self.library, self._parameters())
 
 
-_LOADED: dict[str, type[_LoadedPolicy]] = {}
+_LOADED_CLASSES: dict[str, type[_LoadedPolicy]] = {}
 
 
 @explained
@@ -330,12 +330,12 @@ def load_timeout_policy(path: str | os.PathLike[str]) -> type[Any]:
     library = os.path.realpath(path_of("path", path))
     build, name = _core.load_timeout_policy(library)
     about = {"_build": build, "library": library, "__module__": __name__}
-    return _LOADED.setdefault(build, type(name, (_LoadedPolicy,), about))
+    return _LOADED_CLASSES.setdefault(build, type(name, (_LoadedPolicy,), about))
 
 
-def _restored(build: str, library: str, parameters: dict[str, Any]) -> TimeoutPolicy:
-    if build not in _LOADED:
+def _restore_policy(build: str, library: str, parameters: dict[str, Any]) -> TimeoutPolicy:
+    if build not in _LOADED_CLASSES:
         load_timeout_policy(library)
-    if build not in _LOADED:
+    if build not in _LOADED_CLASSES:
         raise ValueError(f"path={library!r}: has been rebuilt since it was loaded; load it again")
-    return _LOADED[build](**parameters)
+    return _LOADED_CLASSES[build](**parameters)

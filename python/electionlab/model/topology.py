@@ -45,7 +45,7 @@ class Topology:
         known = set(nodes)
         if not nodes or len(known) < len(nodes):
             raise ValueError(f"order={order!r}: must list every member exactly once")
-        pairs = None if edges is None else tuple(_edge(edge, known) for edge in edges)
+        pairs = None if edges is None else tuple(_read_edge(edge, known) for edge in edges)
         vars(self).update(order=nodes, edges=pairs, directed=bool(directed))
 
     def renamed(self, old: Iterable[Label], new: Iterable[Label]) -> Topology:
@@ -67,7 +67,7 @@ class Topology:
         return self.renamed(labels, range(1, len(labels) + 1))
 
 
-def _edge(edge: Any, known: set[Label]) -> tuple[Label, Label]:
+def _read_edge(edge: Any, known: set[Label]) -> tuple[Label, Label]:
     ends = tuple(edge) if isinstance(edge, Iterable) and not isinstance(edge, str) else ()
     if len(ends) != 2 or ends[0] == ends[1] or not known.issuperset(ends):
         raise ValueError(f"edges: {edge!r} must be a pair of different nodes from `order`")

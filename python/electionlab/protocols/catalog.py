@@ -185,7 +185,7 @@ class Protocol:
         )
         return f"{type(self).__name__}(nodes={self.nodes_as_given}{given})"
 
-    def _elsewhere(self) -> dict[str, str]:
+    def _attribute_hints(self) -> dict[str, str]:
         of_cluster = ("run", "run_for", "run_until_leader", "step", "leader", "crash", "trace")
         return {name: f"Cluster(protocol).{name}" for name in of_cluster} | {
             name: f'options["{name}"]' for name in vars(self).get("options", ())

@@ -103,7 +103,7 @@ class Preset:
         return self.make(nodes, log=log, **(self.translate(**settings) if self.translate else {}))
 
 
-def _etcd(
+def _etcd_options(
     heartbeat_interval_ms: float = 100, election_timeout_ms: float = 1000, pre_vote: bool = True
 ) -> dict[str, Any]:
     """Converts etcd's flags. A tick is one heartbeat interval, and a timeout is whole ticks."""
@@ -127,7 +127,7 @@ def _etcd(
     }
 
 
-def _hashicorp_raft(
+def _hashicorp_raft_options(
     heartbeat_timeout_ms: float = 1000,
     leader_lease_timeout_ms: float = 500,
     commit_timeout_ms: float = 50,
@@ -148,7 +148,7 @@ def _hashicorp_raft(
     }
 
 
-def _zookeeper(
+def _zookeeper_options(
     tick_time_ms: float = 2000, init_limit: int = 10, sync_limit: int = 5
 ) -> dict[str, Any]:
     """Converts the settings in ZooKeeper's zoo.cfg."""
@@ -164,7 +164,7 @@ def _zookeeper(
     }
 
 
-def _kubernetes(
+def _kubernetes_options(
     lease_duration_ms: float = 15_000,
     renew_deadline_ms: float = 10_000,
     retry_period_ms: float = 2_000,
@@ -216,8 +216,8 @@ presets: Mapping[str, Preset] = _Presets(
         "etcd": Preset(
             system="etcd 3.5 and later",
             protocol="raft",
-            options=_etcd(),
-            translate=_etcd,
+            options=_etcd_options(),
+            translate=_etcd_options,
             source="etcd: --heartbeat-interval=100 (one tick), --election-timeout=1000 (T = 10 "
             "ticks), --pre-vote=true; go.etcd.io/raft: a timeout is T + rand(T) ticks, so T to 2T "
             "- 1, 1000 to 1900 ms; CheckQuorum, and votes withheld for T ticks; "
@@ -230,8 +230,8 @@ presets: Mapping[str, Preset] = _Presets(
         "hashicorp_raft": Preset(
             system="hashicorp/raft 1.7 (Consul, Nomad, Vault)",
             protocol="raft",
-            options=_hashicorp_raft(),
-            translate=_hashicorp_raft,
+            options=_hashicorp_raft_options(),
+            translate=_hashicorp_raft_options,
             source="hashicorp/raft config.go, DefaultConfig: HeartbeatTimeout = ElectionTimeout = "
             "1000 ms, each drawn from [T, 2T), 1000 to 2000 ms; LeaderLeaseTimeout = 500 ms; "
             "CommitTimeout = 50 ms; PreVote unless PreVoteDisabled; raft.go: runFollower checks "
@@ -265,8 +265,8 @@ presets: Mapping[str, Preset] = _Presets(
         "zookeeper": Preset(
             system="Apache ZooKeeper 3.9, its own leader",
             protocol="zab",
-            options=_zookeeper(),
-            translate=_zookeeper,
+            options=_zookeeper_options(),
+            translate=_zookeeper_options,
             source="ZooKeeper zoo_sample.cfg: tickTime=2000, initLimit=10, syncLimit=5; "
             "FastLeaderElection: finalizeWait=200 ms, notifications repeated after 200 to 60000 "
             "ms; Learner: 5 tries, leaderConnectDelayDuringRetryMs=100",
@@ -335,8 +335,8 @@ presets: Mapping[str, Preset] = _Presets(
         "kubernetes": Preset(
             system="Kubernetes client-go leader election (controller manager, scheduler)",
             protocol="kubernetes_lease",
-            options=_kubernetes(),
-            translate=_kubernetes,
+            options=_kubernetes_options(),
+            translate=_kubernetes_options,
             source="k8s.io/component-base: LeaseDuration=15 s, RenewDeadline=10 s, RetryPeriod=2 "
             "s; client-go tools/leaderelection: JitterFactor=1.2, that is 120 %; the controller "
             "manager's client for the lease: Timeout = RenewDeadline / 2, 5 s",

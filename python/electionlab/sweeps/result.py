@@ -194,7 +194,7 @@ class Sweep:
         trials = f"{sum(self.trials):,} trials{self._incomplete()}"
         return f"Sweep({self.experiment}; {count}{over}; {trials}; seed={self.seed}{ended})"
 
-    def _elsewhere(self) -> dict[str, str]:
+    def _attribute_hints(self) -> dict[str, str]:
         return {name: f'column("{name}")' for name in self.measures}
 
     @or_plain_text

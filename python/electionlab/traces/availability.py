@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from electionlab.traces.trace import Trace
 
-_ANSWERS = ("HeartbeatReply", "RoundHeartbeatReply")
+_HEARTBEAT_REPLIES = ("HeartbeatReply", "RoundHeartbeatReply")
 
 
 def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
@@ -76,7 +76,7 @@ def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, flo
     kinds, roles = trace.row_kinds, trace.roles
     deliver, view = kinds.index("deliver"), kinds.index("view")
     leads = roles.index("leader")
-    answers = [trace.message_kinds.index(name) for name in _ANSWERS]
+    answers = [trace.message_kinds.index(name) for name in _HEARTBEAT_REPLIES]
     wanted = (columns["kind"] == view) | (
         (columns["kind"] == deliver) & np.isin(columns["message_kind"], answers)
     )

@@ -29,7 +29,7 @@ _COLUMNS = {
 }  # fmt: skip
 #: A node writes a note into the trace for each client request that it receives. This table maps the
 #: note's id to the kind of request and the request's outcome so far.
-_ASKED = {
+_REQUEST_NOTES = {
     "appends_value": ("value", "pending"),
     "refuses_value_not_leader": ("value", "not leader"),
     "refuses_value_handover": ("value", "refused"),
@@ -49,7 +49,7 @@ _ASKED = {
 }
 #: Maps the id of a trace note to (kind of request, outcome). A node writes one of these notes when
 #: it answers pending requests.
-_ANSWERED = {
+_ANSWER_NOTES = {
     "answers_value_applied": ("value", "applied"),
     "answers_value_unknown": ("value", "unknown"),
     "answers_change_applied": ("change", "applied"),
@@ -61,7 +61,7 @@ _ANSWERED = {
 Row = dict[str, Any]
 
 
-def _take_answered(pending: dict[int, list[Row]], note: Note) -> list[Row]:
+def _take_answered_request(pending: dict[int, list[Row]], note: Note) -> list[Row]:
     """Removes and returns the requests that a note answers. ``pending`` has them by key."""
     if "value" in note.fields:
         keys = [note.fields["index"]]
@@ -96,8 +96,8 @@ def answers(trace: Trace) -> pd.DataFrame:
                         row["outcome"] = "unknown"
             continue
         fields, answered = note.fields, []
-        if note.id in _ASKED:
-            request, outcome = _ASKED[note.id]
+        if note.id in _REQUEST_NOTES:
+            request, outcome = _REQUEST_NOTES[note.id]
             row = {"id": note.step, "asked_ms": now, "node": note.node, "request": request}
             row |= {"value": fields.get("value"), "outcome": outcome, "entry": fields.get("index")}
             rows.append(row)
@@ -106,9 +106,9 @@ def answers(trace: Trace) -> pd.DataFrame:
                 pending[node, request].setdefault(key, []).append(row)
             else:
                 answered = [row]
-        elif note.id in _ANSWERED:
-            request, outcome = _ANSWERED[note.id]
-            answered = _take_answered(pending[node, request], note)
+        elif note.id in _ANSWER_NOTES:
+            request, outcome = _ANSWER_NOTES[note.id]
+            answered = _take_answered_request(pending[node, request], note)
         elif note.id == "returns_state":
             # This note follows the answers to reads in the same event, and says what they saw.
             while reads:

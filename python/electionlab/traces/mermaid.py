@@ -18,7 +18,7 @@ from electionlab.traces.trace import Trace
 #: A line of the diagram, with the time in ms and the index of the trace row by which it is sorted.
 _Line = tuple[float, float, str]
 _ARROWS = {"delivered": "->>", "lost": "-x"}
-_AWAY = {"down": ("crashes", "restarts"), "paused": ("is paused", "resumes")}
+_ABSENCE_VERBS = {"down": ("crashes", "restarts"), "paused": ("is paused", "resumes")}
 
 
 def sequence_diagram(
@@ -39,30 +39,30 @@ def sequence_diagram(
     whole_number("max_messages", max_messages, 0)
     everyone = f"n1,n{trace.actors}" if trace.actors > 1 else "n1"
     sent = [m for m in timeline.messages(trace, kinds) if start <= m.sent_ms <= end]
-    lines = [_arrow(trace, message) for message in sent[:max_messages]]
+    lines = [_arrow_line(trace, message) for message in sent[:max_messages]]
     if len(sent) > max_messages:
         first = sent[max_messages]
         text = f"only the first {max_messages:,} of {len(sent):,} messages are shown"
-        lines.append((first.sent_ms, first.row, f"Note over {everyone}: {_escaped(text)}"))
-    lines += _leaders(trace, start, end)
-    lines += _faults(trace, start, end)
-    lines += _cuts(trace, start, end, everyone)
+        lines.append((first.sent_ms, first.row, f"Note over {everyone}: {_escape_text(text)}"))
+    lines += _leader_lines(trace, start, end)
+    lines += _fault_lines(trace, start, end)
+    lines += _cut_lines(trace, start, end, everyone)
     names = enumerate(timeline.actor_names(trace), start=1)
-    body = [f"participant n{node} as {_escaped(name)}" for node, name in names]
+    body = [f"participant n{node} as {_escape_text(name)}" for node, name in names]
     body += [text for *_, text in sorted(lines, key=lambda line: line[:2])]
     return "sequenceDiagram\n" + "".join(f"    {line}\n" for line in body)
 
 
-def _escaped(text: str) -> str:
+def _escape_text(text: str) -> str:
     """Replaces each character that could mean something to Mermaid or HTML by its entity code."""
     return re.sub(r"[^\w .,(){}|\[\]→↔-]", lambda found: f"#{ord(found[0])};", shown(text))
 
 
-def _note(at_ms: float, row: float, over: str, text: str) -> _Line:
-    return at_ms, row, f"Note over {over}: {_escaped(f'{text} at {at_ms:.1f} ms')}"
+def _note_line(at_ms: float, row: float, over: str, text: str) -> _Line:
+    return at_ms, row, f"Note over {over}: {_escape_text(f'{text} at {at_ms:.1f} ms')}"
 
 
-def _arrow(trace: Trace, message: timeline.Message) -> _Line:
+def _arrow_line(trace: Trace, message: timeline.Message) -> _Line:
     fields = fields_in_words(trace.message(message.row) or {})
     text = message.kind + (f"({fields})" if fields else "")
     if message.fate != "delivered":
@@ -70,27 +70,29 @@ def _arrow(trace: Trace, message: timeline.Message) -> _Line:
     elif message.deliveries > 1:
         text += f" [delivered {message.deliveries} times]"
     arrow = f"n{message.sender}{_ARROWS.get(message.fate, '--)')}n{message.receiver}"
-    return message.sent_ms, message.row, f"{arrow}: {_escaped(text)}"
+    return message.sent_ms, message.row, f"{arrow}: {_escape_text(text)}"
 
 
-def _leaders(trace: Trace, start: float, end: float) -> Iterator[_Line]:
+def _leader_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
     """Yields a note and an activation bar for each reign."""
     for reign in timeline.reigns(trace):
         if reign.start_ms > end or reign.end_ms < start:
             continue
         node, at = f"n{reign.node}", max(reign.start_ms, start)
         text = "leads" + (f" {trace.epoch_word} {reign.epoch}" if reign.epoch else "")
-        yield _note(at, reign.start_row, node, text if at == reign.start_ms else f"still {text}")
+        yield _note_line(
+            at, reign.start_row, node, text if at == reign.start_ms else f"still {text}"
+        )
         yield at, reign.start_row, f"activate {node}"
         if not reign.end_ms <= end:
             yield math.inf, 0, f"deactivate {node}"
             continue
         yield reign.end_ms, reign.end_row, f"deactivate {node}"
         if reign.ended == "stepped down":
-            yield _note(reign.end_ms, reign.end_row, node, "steps down")
+            yield _note_line(reign.end_ms, reign.end_row, node, "steps down")
 
 
-def _faults(trace: Trace, start: float, end: float) -> Iterator[_Line]:
+def _fault_lines(trace: Trace, start: float, end: float) -> Iterator[_Line]:
     """Yields a note for each crash, pause, restart, resumption and violation."""
     c, roles, kinds = trace.columns, trace.roles, trace.row_kinds
     view, violation = kinds.index("view"), kinds.index("violation")
@@ -100,22 +102,22 @@ def _faults(trace: Trace, start: float, end: float) -> Iterator[_Line]:
         at, node, role = c["time_ns"][row] / 1e6, int(c["node"][row]), roles[c["role"][row]]
         if c["kind"][row] == violation:
             if start <= at <= end:
-                yield _note(at, row, f"n{max(node, 1)}", f"violation of {trace.text(row)}")
+                yield _note_line(at, row, f"n{max(node, 1)}", f"violation of {trace.text(row)}")
             continue
         before, role_of[node] = role_of.get(node), role
         if at < start:
             at_start[node] = role
-        elif at <= end and role != before and role in _AWAY:
-            yield _note(at, row, f"n{node}", _AWAY[role][0])
-        elif at <= end and role != before and before in _AWAY:
+        elif at <= end and role != before and role in _ABSENCE_VERBS:
+            yield _note_line(at, row, f"n{node}", _ABSENCE_VERBS[role][0])
+        elif at <= end and role != before and before in _ABSENCE_VERBS:
             # Half a row earlier, so that a paused leader resumes before it leads again.
-            yield _note(at, row - 0.5, f"n{node}", _AWAY[before][1])
+            yield _note_line(at, row - 0.5, f"n{node}", _ABSENCE_VERBS[before][1])
     for node, role in at_start.items():
-        if role in _AWAY:
-            yield _note(start, -1, f"n{node}", f"is still {role}")
+        if role in _ABSENCE_VERBS:
+            yield _note_line(start, -1, f"n{node}", f"is still {role}")
 
 
-def _cuts(trace: Trace, start: float, end: float, everyone: str) -> Iterator[_Line]:
+def _cut_lines(trace: Trace, start: float, end: float, everyone: str) -> Iterator[_Line]:
     """Yields a note whenever the set of cut links changes."""
     spans = timeline.cut_spans(trace)
     starts = {span.start_ms for span in spans}
@@ -128,8 +130,8 @@ def _cuts(trace: Trace, start: float, end: float, everyone: str) -> Iterator[_Li
             continue
         text = timeline.describe_cut(span.links, trace.labels, trace.nodes)
         if span.start_ms < start:
-            yield _note(start, -1, everyone, f"{text} still holds")
+            yield _note_line(start, -1, everyone, f"{text} still holds")
         else:
-            yield _note(span.start_ms, row_at.get(span.start_ms, -1), everyone, text)
+            yield _note_line(span.start_ms, row_at.get(span.start_ms, -1), everyone, text)
         if span.end_ms not in starts and span.end_ms <= end and span.end_ms < trace.end_ms:
-            yield _note(span.end_ms, row_at[span.end_ms], everyone, "all links are healed")
+            yield _note_line(span.end_ms, row_at[span.end_ms], everyone, "all links are healed")

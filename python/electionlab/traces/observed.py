@@ -20,7 +20,7 @@ from electionlab.traces.read_only import MAX_NAMES, ReadOnlyTrace, check_names, 
 from electionlab.traces.trace import FORMAT, STARTS_EVENT, VERSION, TraceError
 
 _ENDS_LEADERSHIP = ("crash", "pause", "command")
-_UNSEEN = ("down", None, 0)
+_UNSEEN_VIEW = ("down", None, 0)
 
 
 class ObservedTrace(ReadOnlyTrace):
@@ -32,7 +32,7 @@ class ObservedTrace(ReadOnlyTrace):
     """
 
     def __init__(self, recipe: dict[str, Any], rows: Sequence[Mapping[str, Any]]) -> None:
-        super().__init__(recipe, _about(recipe), rows, "it is a trace of a real system")
+        super().__init__(recipe, _names_in_rows(recipe), rows, "it is a trace of a real system")
         self.system: dict[str, Any] = recipe["observed"]["system"]
 
     def __repr__(self) -> str:
@@ -101,7 +101,7 @@ class ObservedTrace(ReadOnlyTrace):
             raise TraceError(f"{file.name}: not a trace of a real system")
         try:
             _check_header(file.header)
-            about = _about(file.header)
+            about = _names_in_rows(file.header)
             actors = file.header["protocol"]["nodes"] + len(about["services"])
             rows = checked_rows(file, about, range(1, actors + 1))
             for number, row in enumerate(rows, start=2):
@@ -111,7 +111,7 @@ class ObservedTrace(ReadOnlyTrace):
             raise TraceError(f"{file.name}: altered: {shown(error)}") from None
 
 
-def _about(header: Mapping[str, Any]) -> dict[str, Any]:
+def _names_in_rows(header: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the names that the rows of a real system's trace use."""
     services, messages = header["observed"]["services"], header["observed"]["messages"]
     # Use "term" if the observed nodes run Raft themselves, as etcd's members do. Use "epoch" if
@@ -143,7 +143,7 @@ def _check_header(header: Mapping[str, Any]) -> None:
         raise ValueError(f"names={names!r}: must be a list of {nodes} names")
 
 
-def _plain(value: Any) -> Any:
+def _escape_controls(value: Any) -> Any:
     """Escapes control characters in a string from a server. Other values are unchanged."""
     return shown(value) if isinstance(value, str) else value
 
@@ -172,7 +172,7 @@ class Recorder:
     ) -> None:
         self._protocol = {"name": protocol, "nodes": nodes, "options": {}, "in_python": False}
         self._about = {
-            "system": {name: _plain(value) for name, value in system.items()},
+            "system": {name: _escape_controls(value) for name, value in system.items()},
             "services": list(services),
             "messages": list(messages),
         }
@@ -182,7 +182,9 @@ class Recorder:
 
     def add(self, time_ns: int, kind: str, **entry: Any) -> None:
         """Adds a trace row with the given fields. Fields that are None are omitted."""
-        entry = {name: _plain(value) for name, value in entry.items() if value is not None}
+        entry = {
+            name: _escape_controls(value) for name, value in entry.items() if value is not None
+        }
         self._rows.append({"time_ns": max(0, time_ns), "kind": kind, **entry})
 
     def view(self, time_ns: int, node: int, role: str, leader: int = 0, epoch: int = 0) -> None:
@@ -206,7 +208,7 @@ class Recorder:
             if row["kind"] == "view":
                 entry["leader"] = row["leader"] or None
                 view = (row["role"], entry["leader"], row["epoch"])
-                before = views.get(row["node"], _UNSEEN)
+                before = views.get(row["node"], _UNSEEN_VIEW)
                 if view == before:
                     continue
                 views[row["node"]] = view
@@ -216,7 +218,7 @@ class Recorder:
                         continue
                     rows.append({**entry, "kind": "leader"})
             else:
-                role, leader, epoch = views.get(row.get("node", 0), _UNSEEN)
+                role, leader, epoch = views.get(row.get("node", 0), _UNSEEN_VIEW)
                 if "node" in row:
                     entry |= {"role": role, "leader": leader, "epoch": epoch}
                 rows.append(entry)

@@ -26,7 +26,7 @@ from electionlab.protocols.catalog import make_protocol
 from electionlab.traces.file_format import TraceFile
 from electionlab.traces.trace import ROW_TYPES, STARTS_EVENT, Trace
 
-_NEEDED = {
+_REQUIRED_KEYS = {
     "view": ("node", "role"), "leader": ("node",), "action": ("action",),
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
@@ -139,9 +139,9 @@ class _Rows:
     def line(self, row: int) -> str:
         entry = self._rows[row]
         indent = "" if entry["kind"] in STARTS_EVENT else "  "
-        return f"{entry['time_ns'] / 1e6:11.3f} ms  {indent}{shown(self._describe(row))}"
+        return f"{entry['time_ns'] / 1e6:11.3f} ms  {indent}{shown(self._describe_row(row))}"
 
-    def _describe(self, row: int) -> str:
+    def _describe_row(self, row: int) -> str:
         entry, word = self._rows[row], self._about["epoch_word"]
         node, peer = (self._names.get(entry.get(name), "") for name in ("node", "peer"))
         message, fields = entry.get("message_kind", ""), fields_in_words(entry.get("fields", {}))
@@ -228,10 +228,10 @@ class SavedTrace(ReadOnlyTrace):
         header, about = file.header, checked_about(file.header)
         _check_header(header)
         members = header["protocol"]["nodes"]
-        self._given = read_nodes(header["config"].get("labels") or members, _MAX_NODES)
-        about["labels"] = labels = ranked(self._given, about["services"])
+        self._nodes_as_given = read_nodes(header["config"].get("labels") or members, _MAX_NODES)
+        about["labels"] = labels = ranked(self._nodes_as_given, about["services"])
         if len(set(labels)) != members + len(about["services"]):
-            raise ValueError(f"labels={self._given!r}: must be {members} different labels")
+            raise ValueError(f"labels={self._nodes_as_given!r}: must be {members} different labels")
         super().__init__(header, about, checked_rows(file, about, labels), why)
         self._file = file
 
@@ -241,8 +241,12 @@ class SavedTrace(ReadOnlyTrace):
         asked = self.recipe["protocol"]
         if not asked.get("in_python"):
             with contextlib.suppress(ValueError, TypeError):
-                return make_protocol(asked["name"], self._given, asked["options"]).topology
-        return Topology(self._given) if isinstance(self._given, list) else super().topology
+                return make_protocol(asked["name"], self._nodes_as_given, asked["options"]).topology
+        return (
+            Topology(self._nodes_as_given)
+            if isinstance(self._nodes_as_given, list)
+            else super().topology
+        )
 
     @property
     def hash(self) -> str:
@@ -332,7 +336,7 @@ def checked_rows(
                 whole_number(f"line {number}: {name}", value, 0, 2**63 - 1)
             elif name in ("note", "invariant"):
                 check_printable(f"line {number}", value)
-        if missing := [name for name in _NEEDED.get(row["kind"], ()) if name not in row]:
+        if missing := [name for name in _REQUIRED_KEYS.get(row["kind"], ()) if name not in row]:
             raise ValueError(f"line {number}: {missing[0]!r} is missing")
         if not last <= row["time_ns"] <= end:
             raise ValueError(f"line {number}: out of order")

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: Stands for the type of a column that holds labels of nodes.
 NODE = "node"
-_NULLABLE = {bool: "boolean", int: "Int64", float: "float64", str: "str"}
+_NULLABLE_DTYPES = {bool: "boolean", int: "Int64", float: "float64", str: "str"}
 
 
 def table(trace: Trace, rows: Sequence[Sequence[Any]], types: Mapping[str, str]) -> pd.DataFrame:
@@ -68,7 +68,7 @@ def _type_of(values: Iterable[Any]) -> str:
         for value in values
         if value is not None
     }
-    return _NULLABLE.get(types.pop(), "object") if len(types) == 1 else "object"
+    return _NULLABLE_DTYPES.get(types.pop(), "object") if len(types) == 1 else "object"
 
 
 # --- rows -----------------------------------------------------------------------------------------
@@ -179,14 +179,15 @@ def votes(trace: Trace) -> pd.DataFrame:
     name = trace.protocol.removesuffix("_with_workload")
     if "observed" in trace.recipe:
         raise ValueError("votes: a trace of a real system does not record votes")
-    if name not in _VOTES or trace.recipe["protocol"].get("in_python"):
+    if name not in _VOTE_READERS or trace.recipe["protocol"].get("in_python"):
         raise ValueError(
             f"trace.protocol={trace.protocol!r}: votes are known only for the built-in "
-            f"{', '.join(_VOTES)}; trace.messages() shows what the nodes of any protocol sent"
+            f"{', '.join(_VOTE_READERS)}; trace.messages() shows what the nodes of any protocol "
+            "sent"
         )
     # A node repeats its vote if it is asked again. That is still one vote.
     first: dict[tuple[int, Any, Any], _Vote] = {}
-    for vote in _VOTES[name](trace):
+    for vote in _VOTE_READERS[name](trace):
         first.setdefault(vote[1:], vote)
     period = "round" if name == "zab" else "epoch"
     types = {"time_ms": "float64", period: "int64", "voter": NODE, "candidate": NODE}
@@ -242,7 +243,7 @@ def _zab_votes(trace: Trace) -> Iterator[_Vote]:
             yield row["time_ns"] / 1e6, fields["round"], row["node"], fields["vote"]["leader"]
 
 
-_VOTES = {
+_VOTE_READERS = {
     "raft": _raft_votes,
     "raft_log": _raft_votes,
     "paxos": _paxos_votes,

@@ -98,7 +98,7 @@ def actor_names(trace: Trace) -> list[str]:
     return names
 
 
-def _rows(trace: Trace, *kinds: str) -> npt.NDArray[np.int64]:
+def _rows_of_kinds(trace: Trace, *kinds: str) -> npt.NDArray[np.int64]:
     numbers = [trace.row_kinds.index(kind) for kind in kinds]
     return np.flatnonzero(np.isin(trace.columns["kind"], numbers))
 
@@ -111,7 +111,7 @@ def role_spans(trace: Trace) -> list[RoleSpan]:
     c, roles = trace.columns, trace.roles
     now = dict.fromkeys(range(1, trace.actors + 1), ("down", 0.0))
     spans = []
-    for row in _rows(trace, "view").tolist():
+    for row in _rows_of_kinds(trace, "view").tolist():
         node, role, at = int(c["node"][row]), roles[c["role"][row]], c["time_ns"][row] / 1e6
         before, since = now[node]
         if role != before:
@@ -147,7 +147,7 @@ def reigns(trace: Trace) -> list[Reign]:
     endings = {"down": "crashed", "paused": "paused", "leader": f"new {trace.epoch_word}"}
     found: list[Reign] = []
     acting: dict[int, Reign] = {}
-    for row in _rows(trace, "view").tolist():
+    for row in _rows_of_kinds(trace, "view").tolist():
         node, role, at = int(c["node"][row]), roles[c["role"][row]], int(c["time_ns"][row]) / 1e6
         epoch = int(c["epoch"][row])
         if node in acting and (role, epoch) != ("leader", acting[node].epoch):
@@ -169,7 +169,7 @@ def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
     known: dict[int, int] = {}
     changes = []
     down = trace.roles.index("down")
-    for row in _rows(trace, "view").tolist():
+    for row in _rows_of_kinds(trace, "view").tolist():
         node, epoch = int(c["node"][row]), int(c["epoch"][row])
         if c["role"][row] != down and epoch != 0 and known.get(node, 0) != epoch:
             known[node] = epoch
@@ -183,13 +183,13 @@ def marks(trace: Trace) -> list[Mark]:
     restart = _core.action_kinds.index("restart")
     lost_disks = {
         int(c["step"][row])
-        for row in _rows(trace, "action").tolist()
+        for row in _rows_of_kinds(trace, "action").tolist()
         if c["detail"][row] == restart and (done := trace.action(row)) and done.get("lose_disk")
     }
     kinds = trace.row_kinds
     role_of: dict[int, str] = {}
     found = []
-    for row in _rows(trace, "view", "leader", "violation").tolist():
+    for row in _rows_of_kinds(trace, "view", "leader", "violation").tolist():
         node, at, kind = int(c["node"][row]), c["time_ns"][row] / 1e6, kinds[c["kind"][row]]
         if kind != "view":
             found.append(Mark(node, kind, at))
@@ -233,12 +233,12 @@ def split_brain_spans(trace: Trace) -> list[tuple[float, float]]:
 # --- links ----------------------------------------------------------------------------------------
 
 
-def _between(senders: Sequence[int], receivers: Sequence[int], both_ways: bool) -> CutLinks:
+def _links_between(senders: Sequence[int], receivers: Sequence[int], both_ways: bool) -> CutLinks:
     there = {(a, b) for a in senders for b in receivers if a != b}
     return frozenset(there | ({(b, a) for a, b in there} if both_ways else set()))
 
 
-def _cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, int]) -> CutLinks:
+def _links_cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, int]) -> CutLinks:
     """Returns the links that are cut after an action. ``ids`` holds the id of each label."""
     if action["action"] == "heal" and "sender" not in action:
         return frozenset()
@@ -246,10 +246,10 @@ def _cut_by(action: Mapping[str, Any], cut: CutLinks, ids: Mapping[Any, int]) ->
         groups = [[ids[node] for node in group] for group in action["groups"]]
         for i, group in enumerate(groups):
             for other in groups[i + 1 :]:
-                cut |= _between(group, other, True)
+                cut |= _links_between(group, other, True)
         return cut
     senders, receivers = ([ids[n] for n in action.get(end, [])] for end in ("sender", "receiver"))
-    links = _between(senders, receivers, action["both_ways"])
+    links = _links_between(senders, receivers, action["both_ways"])
     return cut | links if action["action"] == "cut" else cut - links
 
 
@@ -262,12 +262,12 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
     # from the configuration, because they happen before the first event and so have no trace rows.
     for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
-            cut = _cut_by(action, cut, ids)
+            cut = _links_cut_by(action, cut, ids)
     changes: list[tuple[float, CutLinks]] = [(0.0, cut)]
-    for row in _rows(trace, "action").tolist():
+    for row in _rows_of_kinds(trace, "action").tolist():
         done = trace.action(row)
         if done is not None and done["action"] in cutting:
-            cut = _cut_by(done, cut, ids)
+            cut = _links_cut_by(done, cut, ids)
             changes.append((trace.columns["time_ns"][row] / 1e6, cut))
     ends = [at for at, _ in changes[1:]] + [trace.end_ms]
     spans: list[CutSpan] = []
@@ -414,7 +414,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     function gives it the median transit time of the delivered messages.
     """
     c, names = trace.columns, trace.row_kinds
-    rows = _rows(trace, "send", "deliver", "drop", "wait")
+    rows = _rows_of_kinds(trace, "send", "deliver", "drop", "wait")
     rows = rows[c["message"][rows] >= 0]
     picked = [
         c[name][rows].tolist()
@@ -455,7 +455,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
             queued_at = waiting.drop(message) if reasons[detail] == "receiver_down" else None
             losses.append((start, at, reasons[detail], queued_at, due))
             _remove_in_flight(sent.get(message), at)
-    found += _lost(losses, found, trace.end_ms)
+    found += _lost_flights(losses, found, trace.end_ms)
     for message, arrived in waiting.left():
         if s := sent.get(message):
             _remove_in_flight(s, arrived)
@@ -489,7 +489,7 @@ def messages(trace: Trace, kinds: Iterable[str] | None = None) -> list[Message]:
     copies = collections.defaultdict(list)
     for flight in flights(trace):
         copies[flight.message].append(flight)
-    rows = _rows(trace, "send")
+    rows = _rows_of_kinds(trace, "send")
     rows = rows[np.isin(c["message_kind"][rows], list(wanted))]
     picked = [c[n][rows].tolist() for n in ("message", "message_kind", "node", "peer", "time_ns")]
     found: dict[int, Message] = {}
@@ -497,11 +497,11 @@ def messages(trace: Trace, kinds: Iterable[str] | None = None) -> list[Message]:
         # The action "duplicate" writes a second row with the same number.
         if number not in found:
             sent = row, number, names[kind], sender, receiver, at / 1e6
-            found[number] = Message(*sent, *_outcome(copies[number]))
+            found[number] = Message(*sent, *_message_outcome(copies[number]))
     return list(found.values())
 
 
-def _outcome(copies: Sequence[Flight]) -> tuple[float, str, str | None, int]:
+def _message_outcome(copies: Sequence[Flight]) -> tuple[float, str, str | None, int]:
     """Returns (first delivery in ms, fate, reason of loss, deliveries) for a message's copies."""
     if handled := [copy.handled_ms for copy in copies if copy.fate == "delivered"]:
         return min(handled), "delivered", None, len(handled)
@@ -537,7 +537,7 @@ def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
         sent.due_ns.remove(due)
 
 
-def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Flight]:
+def _lost_flights(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Flight]:
     transits = [f.end_ms - f.sent_ms for f in found]
     median_ms = float(np.median(transits)) if transits else 0.02 * max(end_ms, 1.0)
     flights = []

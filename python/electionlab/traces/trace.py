@@ -666,7 +666,7 @@ class Trace:
         return cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _replayed, (self.recipe, self._about.get("object"), self.hash)
+        return _replay_pickled_trace, (self.recipe, self._about.get("object"), self.hash)
 
     # --- plots ------------------------------------------------------------------------------------
 
@@ -864,7 +864,7 @@ def changed_by_replay(what: str) -> ReplayError:
     )
 
 
-def _replayed(recipe: dict[str, Any], protocol: Any, expected: str) -> Trace:
+def _replay_pickled_trace(recipe: dict[str, Any], protocol: Any, expected: str) -> Trace:
     from electionlab.cluster import cluster
 
     trace = cluster.Cluster._from_recipe(recipe, protocol).trace

@@ -39,7 +39,7 @@ def test_every_built_in_note_has_an_id_that_always_has_the_same_fields() -> None
         assert fields.setdefault(name, found) == found, name
     for name, (_, field) in native._NOTES.items():
         assert fields[name] & {f"{{{field}}}", f"{{{field}:node}}"}, name
-    assert {*client_history._ASKED, *client_history._ANSWERED} <= fields.keys()
+    assert {*client_history._REQUEST_NOTES, *client_history._ANSWER_NOTES} <= fields.keys()
 
 
 def test_trace_notes_returns_the_notes_of_an_event() -> None:
