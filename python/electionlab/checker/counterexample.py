@@ -14,6 +14,7 @@ import numpy as np
 from electionlab._core import PendingEvent
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
+from electionlab._util.text import counted
 from electionlab._util.validation import whole_number
 from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
@@ -126,10 +127,10 @@ class ReplayedRun:
         return len(self.steps)
 
     def __repr__(self) -> str:
-        return f"<Run to {self.name} in {in_steps(len(self))}>"
+        return f"<Run to {self.name} in {counted(len(self), 'step')}>"
 
     def __str__(self) -> str:
-        lines = [f"{self.name}, {in_steps(len(self))}:"]
+        lines = [f"{self.name}, {counted(len(self), 'step')}:"]
         try:
             descriptions, remark = self._step_descriptions(), []
         except _ClockError as error:
@@ -408,11 +409,6 @@ def words(fields: Mapping[str, Any]) -> str:
     )
 
 
-def in_steps(count: int) -> str:
-    """Formats a count as "1 step" or "3 steps"."""
-    return "1 step" if count == 1 else f"{count} steps"
-
-
 def in_words(step: Mapping[str, Any]) -> str:
     """Describes a step of a `Run` in one line of text."""
     if "draw" in step:
@@ -627,7 +623,6 @@ __all__: Sequence[str] = [
     "CheckedState",
     "ReplayedRun",
     "Run",
-    "in_steps",
     "in_words",
     "state_of",
     "take",

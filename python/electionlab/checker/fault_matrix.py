@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import SearchCallback, search_progress
+from electionlab._util.text import counted
 from electionlab._util.validation import no_such
 from electionlab.actions import command
-from electionlab.checker.counterexample import Run, in_steps
+from electionlab.checker.counterexample import Run
 from electionlab.checker.search import Bounds, Budget, CheckResult, Timing, check
 from electionlab.protocols import catalog
 from electionlab.protocols.catalog import Protocol
@@ -248,7 +249,7 @@ def _verdict_of(result: CheckResult) -> tuple[str, str]:
     if result.interrupted:
         return "open", "it was stopped"
     if run is not None:
-        return "violated", in_steps(len(run))
+        return "violated", counted(len(run), "step")
     if result.with_leader == 0:
         return "open", f"no leader in {result.states:,} states"
     if result.proved:

@@ -20,10 +20,11 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab._util.progress import SearchCallback, search_progress
+from electionlab._util.text import counted
 from electionlab._util.validation import truth, warn_direct_caller, whole_number
 from electionlab.actions import Action
 from electionlab.checker import widening
-from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
+from electionlab.checker.counterexample import CheckedState, Run, in_words
 from electionlab.model.node_state import CheckedNode
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, options_by_node, own_policy
@@ -319,7 +320,7 @@ class CheckResult:
         if self.counterexamples:
             run = self.counterexamples[0]
             more = "" if self.shortest else ", perhaps in fewer"
-            return f"{run.name} is violated in {in_steps(len(run))}{more}"
+            return f"{run.name} is violated in {counted(len(run), 'step')}{more}"
         if self.proved:
             return "nothing is violated: every reachable state was seen"
         if self.witnesses and None not in self.witnesses.values() and not self.invariants:
@@ -368,7 +369,7 @@ class CheckResult:
         if self.not_tried and not self.violated:
             lines.append(f"  not tried: {widening.not_tried_in_words(self.not_tried)}")
         for name, witness in self.witnesses.items():
-            found = "not found" if witness is None else f"in {in_steps(len(witness))}"
+            found = "not found" if witness is None else f"in {counted(len(witness), 'step')}"
             lines.append(f"  sometimes {name}: {found}")
         if self.nondeterminism:
             lines.append(f"  not deterministic: {self.nondeterminism}")
@@ -874,13 +875,12 @@ class EventualResult:
         if self.prefix is not None and self.cycle:
             higher = f", raising the epochs by {self.shift} each time" if self.shift else ""
             return (
-                f"{self.goal} may never happen: {in_steps(len(self.prefix))}, and then "
-                f"{in_steps(len(self.cycle))} repeated forever{higher}"
+                f"{self.goal} may never happen: {counted(len(self.prefix), 'step')}, "
+                f"and then {counted(len(self.cycle), 'step')} repeated forever{higher}"
             )
         if self.prefix is not None:
-            return (
-                f"{self.goal} may never happen: the run can stop after {in_steps(len(self.prefix))}"
-            )
+            steps = counted(len(self.prefix), "step")
+            return f"{self.goal} may never happen: the run can stop after {steps}"
         if self.proved:
             return f"{self.goal} happens in every fair run"
         if self.interrupted:

@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import counted
 from electionlab._util.validation import truth
 from electionlab.checker.counterexample import (
     NEVER_MS,
     STEP_MS,
     ReplayedRun,
     Run,
-    in_steps,
     state_of,
     take,
 )
@@ -65,7 +65,9 @@ class ShrunkRun(ReplayedRun):
         self.replays = replays
 
     def __repr__(self) -> str:
-        return f"<Run to {self.name} in {in_steps(len(self))}, shrunk from {self.steps_before}>"
+        return (
+            f"<Run to {self.name} in {counted(len(self), 'step')}, shrunk from {self.steps_before}>"
+        )
 
     def _new_cluster(self) -> Cluster:
         return self._initial_cluster.fork()
@@ -369,7 +371,7 @@ def _shrink_steps(
     steps = trials.violating(before)
     if steps is None:
         raise ValueError(
-            f"invariant={name!r}: the run does not break it when its {in_steps(length)} are "
+            f"invariant={name!r}: the run does not break it when its {counted(length, 'step')} are "
             f"replayed; {cause}"
         )
     steps = ddmin(steps, trials.violating)

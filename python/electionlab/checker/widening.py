@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.progress import SearchCallback
+from electionlab._util.text import counted
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 
@@ -184,7 +185,7 @@ def faults_in_words(result: CheckResult) -> str:
     for name, (one, many) in _FAULT_WORDS.items():
         if count := faults[name]:
             suffix = " with restart" if name == "crashes" and faults["restarts"] != 0 else ""
-            parts.append(f"{count} {one if count == 1 else many}{suffix}")
+            parts.append(f"{counted(count, one, many)}{suffix}")
     if faults["cut_from_start"]:
         parts.append("a partition from the start")
     if result._request["network"] == "duplicating":

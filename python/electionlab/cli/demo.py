@@ -13,6 +13,7 @@ import numpy as np
 
 from electionlab._core import __version__
 from electionlab._util import system
+from electionlab._util.text import duration
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.protocols.catalog import PROTOCOLS, make_protocol
 from electionlab.studies import fig16
@@ -157,14 +158,9 @@ def tell_timeouts(trials: int, threads: int) -> Iterator[str]:
         # An abandoned trial is NaN, and counts as the slowest.
         median = float(np.median(np.where(np.isnan(times), math.inf, times)))
         paper = published[curve].quantiles_ms[0.5]
-        yield f"{curve + ' ms':<10} {_format_duration(median):>12} {_format_duration(paper):>12}"
+        simulated = f"over {duration(fig16.HORIZON_MS)}" if math.isinf(median) else duration(median)
+        yield f"{curve + ' ms':<10} {simulated:>12} {duration(paper):>12}"
     yield "The simulated delays of disks and links were fitted to the paper's Figure 16."
-
-
-def _format_duration(ms: float) -> str:
-    if math.isinf(ms):
-        return f"over {_format_duration(fig16.HORIZON_MS)}"
-    return f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1000:.0f} s"
 
 
 def fail_over(name: str, *, seed: int) -> Cluster:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from electionlab._util.text import listed
 from electionlab.protocols.catalog import epoch_word
 
 if TYPE_CHECKING:
@@ -99,8 +100,8 @@ def _merge_sends(trace: Trace, rows: Iterable[int], lines: list[str]) -> Iterato
         same = list(group)
         line = lines[same[0]]
         if len(same) > 1:
-            *others, last = (str(trace.labels[columns["peer"][row] - 1]) for row in same)
-            line = f"{line.removesuffix(f'node {others[0]}')}nodes {', '.join(others)} and {last}"
+            peers = [trace.labels[columns["peer"][row] - 1] for row in same]
+            line = f"{line.removesuffix(f'node {peers[0]}')}nodes {listed(peers)}"
         yield line
 
 

@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import counted
 from electionlab._util.validation import no_such, whole_number
 from electionlab.checker.counterexample import Run
 from electionlab.cluster.cluster import Cluster
@@ -178,7 +179,7 @@ def chosen(answer: Collection[Any], findings: Mapping[Any, Finding], why: str) -
     first, more = findings[(extra or missed)[0]], len(extra) + len(missed) - 1
     said = f"you {'chose' if extra else 'left out'} {(extra or missed)[0]!r}, but {first.seen}."
     if more:
-        said += f" Your list has {more} more {'mistakes' if more > 1 else 'mistake'}."
+        said += f" Your list has {counted(more, 'more mistake')}."
     return wrong(said, first.run, messages=first.messages)
 
 

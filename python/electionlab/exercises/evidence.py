@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from electionlab._util.optional import EXTRAS, require
+from electionlab._util.text import listed
 from electionlab.checker.counterexample import Run, in_words
 from electionlab.cluster.cluster import Cluster
 from electionlab.traces.trace import Trace
@@ -125,8 +126,8 @@ def _format_events(events: Sequence[_Event]) -> str:
 
 
 def _name_nodes(nodes: Iterable[Any]) -> str:
-    *others, last = map(str, sorted(nodes))
-    return f"nodes {', '.join(others)} and {last}" if others else f"node {last}"
+    names = sorted(nodes)
+    return f"{'node' if len(names) == 1 else 'nodes'} {listed(names)}"
 
 
 def _describe_leaders(cluster: Cluster) -> str:

@@ -6,13 +6,13 @@ import dataclasses
 import functools
 import itertools
 import re
-import textwrap
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import counted, wrapped
 from electionlab.actions import Action
-from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
+from electionlab.checker.counterexample import CheckedState, Run, in_words
 from electionlab.checker.search import (
     Bounds,
     Budget,
@@ -108,9 +108,13 @@ class Exhibit:
     def steps(self) -> str:
         """The length of the shortest failing run as text, such as "14 steps"."""
         if isinstance(self.length, int):
-            return in_steps(self.length)
+            return counted(self.length, "step")
         prefix, cycle = self.length
-        return f"{in_steps(prefix)}, then {in_steps(cycle)} forever" if cycle else in_steps(prefix)
+        return (
+            f"{counted(prefix, 'step')}, then {counted(cycle, 'step')} forever"
+            if cycle
+            else counted(prefix, "step")
+        )
 
     def check(self, protocol: Protocol | UserProtocol) -> CheckResult | EventualResult:
         """Runs the exhibit's check on any protocol."""
@@ -203,9 +207,7 @@ class Beside:
             lines.append(f"The repaired protocol behaves differently at step {self.parts}:")
             for title, notes in zip(("broken", "repaired"), self.notes, strict=True):
                 said = "; ".join(notes) or "gives no reason"
-                lines += textwrap.wrap(
-                    f"{title}: {said}", _LINE_WIDTH, initial_indent="  ", subsequent_indent="      "
-                )
+                lines += wrapped(f"{title}: {said}", _LINE_WIDTH, first="  ", indent="      ")
         elif self.refused is None or self.parts < self.refused[0]:
             lines.append(
                 f"The repaired protocol is in a different state from step {self.parts} on."
@@ -297,15 +299,11 @@ class Shown:
     def __str__(self) -> str:
         exhibit = self.exhibit
         lines = [f"{exhibit.title} ({exhibit.name})", ""]
-        lines += [*textwrap.wrap(exhibit.story, _LINE_WIDTH, break_on_hyphens=False), ""]
+        lines += [*wrapped(exhibit.story, _LINE_WIDTH), ""]
         for source in exhibit.sources:
-            lines += textwrap.wrap(
-                f"Source: {source}", _LINE_WIDTH, break_long_words=False, break_on_hyphens=False
-            )
+            lines += wrapped(f"Source: {source}", _LINE_WIDTH)
         if exhibit.hides:
-            lines += textwrap.wrap(
-                f"Where it is harmless: {exhibit.hides}", _LINE_WIDTH, break_on_hyphens=False
-            )
+            lines += wrapped(f"Where it is harmless: {exhibit.hides}", _LINE_WIDTH)
         lines += ["", f"With the flag {exhibit.flag}: {_verdict(self.broken)}"]
         lines += [f"Without it: {_verdict(self.repaired)}", "", str(self.run), ""]
         return "\n".join([*lines, str(self.beside())])

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import textwrap
 from collections.abc import Sequence
 from typing import Any, Literal
 
@@ -20,6 +19,7 @@ from matplotlib.ticker import (
     SymmetricalLogLocator,
 )
 
+from electionlab._util.text import counted, wrapped
 from electionlab._util.validation import no_such
 from electionlab.plot import sizes, style
 from electionlab.plot.layout import lower_legend
@@ -133,22 +133,17 @@ def arrow(direction: Literal["up", "down", "right"], *, centred: bool = False) -
     }
 
 
-def wrapped(label: str, width: int = 32) -> str:
+def wrap_label(label: str, width: int = 32) -> str:
     """Breaks a label into lines, if possible after a comma. Nothing is left out."""
     parts = style.escaped(label).split(", ")
     joined = ", ".join(part.replace(" ", "\0") if len(part) <= width else part for part in parts)
-    lines = textwrap.fill(joined, width, break_long_words=False, break_on_hyphens=False)
+    lines = "\n".join(wrapped(joined, width))
     return lines.replace("\0", " ")
 
 
 def amount(value: float, unit: str) -> str:
     """Formats a number with its unit, such as "1,250 ms"."""
     return f"{style.digits(value)} {unit}".strip()
-
-
-def counted(number: int, noun: str) -> str:
-    """Returns "1 point" or "2 points"."""
-    return f"1 {noun}" if number == 1 else f"{number:,} {noun}s"
 
 
 def headline(
@@ -198,7 +193,9 @@ def write_heading(ax: Axes, finding: str, caption: str | None, title: str | None
         style.remove_title(ax)
     elif title is None and caption and is_narrow(ax):
         style.write_title(
-            ax, textwrap.fill(style.escaped(caption), letters), small=_SMALLEST_CAPTION_FONT
+            ax,
+            "\n".join(wrapped(style.escaped(caption), letters, split_words=True)),
+            small=_SMALLEST_CAPTION_FONT,
         )
     elif title is None and sizes.current() is sizes.FORMATS["paper"]:
         fitting = style.FONT_SIZE * letters / (len(caption or "") + 1)

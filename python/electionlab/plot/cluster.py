@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import textwrap
 from collections.abc import Sequence
 
 import numpy as np
@@ -14,6 +13,7 @@ from matplotlib.patches import FancyArrowPatch
 from matplotlib.transforms import ScaledTranslation
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import wrapped
 from electionlab.cluster.cluster import Cluster
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import Entry
@@ -312,7 +312,8 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
 def _write_in_corner(ax: Axes, corner: int, service: str, values: Sequence[str]) -> None:
     """Writes a service's values in a corner, because links and messages surround the service."""
     x, y = _CORNERS[corner]
-    lines = [f"{service}:", *(textwrap.fill(style.plain(v, longest=90), 24) for v in values)]
+    lines = [f"{service}:"]
+    lines += ("\n".join(wrapped(style.plain(v, longest=90), 24, split_words=True)) for v in values)
     style.write(
         ax,
         x,

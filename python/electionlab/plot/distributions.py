@@ -15,6 +15,7 @@ from matplotlib.lines import Line2D
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
+from electionlab._util.text import counted
 from electionlab.plot import charts, sizes, style
 from electionlab.plot.charts import Scale
 from electionlab.plot.sizes import Size
@@ -409,10 +410,10 @@ def _read_samples(values: Any, labels: str | Sequence[str] | None) -> list[Sampl
 
 def _legend_label(name: str, array: Array) -> str:
     unfinished = np.count_nonzero(np.isnan(array))
-    runs = charts.counted(array.size, "run")
+    runs = counted(array.size, "run")
     if unfinished:
         runs += f", {unfinished:,} unfinished"
-    return f"{charts.wrapped(name)}\n{runs}".strip()
+    return f"{charts.wrap_label(name)}\n{runs}".strip()
 
 
 def _is_one(values: Any) -> bool:

@@ -6,7 +6,6 @@ import bisect
 import dataclasses
 import functools
 import math
-import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -18,6 +17,7 @@ from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 
 from electionlab._util.labels import Label, NamesNode, label_of
+from electionlab._util.text import counted, wrapped
 from electionlab.model.placement import reading_order
 from electionlab.plot import style
 from electionlab.plot.titles import headline
@@ -150,13 +150,13 @@ def _service_label(name: str, lines: int) -> str:
     longest = 12
     if len(name) <= longest or lines == 1:
         return style.plain(name, longest=longest)
-    first, *rest = textwrap.wrap(name, longest)
+    first, *rest = wrapped(name, longest, split_words=True)
     return "\n".join(style.plain(part, longest=longest) for part in (first, " ".join(rest)) if part)
 
 
 def describe(trace: Trace) -> str:
     """Returns a caption for a run, such as "raft, 5 nodes, seed 7"."""
-    nodes = f"{trace.nodes} node" + ("s" if trace.nodes != 1 else "")
+    nodes = counted(trace.nodes, "node")
     if is_real(trace):
         server = trace.recipe["observed"]["system"].get("server", trace.protocol)
         return f"{style.plain(str(server))}, {nodes}, observed"

@@ -12,6 +12,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from electionlab._util.text import counted
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import Node
 from electionlab.plot import lanes, logs, values
@@ -94,7 +95,7 @@ def scene_of(cluster: Cluster) -> Scene:
             label = MessageLabel(*cluster._message_label(kind, e.fields, e.node))
             messages.append(MessageState(kind, label, ids[e.peer], ids[e.node], progress))
     pairs = itertools.permutations(labels, 2) if len(labels) <= _MAX_CUT_NODES else ()
-    count = f"{members} node" + ("s" if members != 1 else "")
+    count = counted(members, "node")
     quorum = _quorum_text(cluster, list(nodes.values()))
     return Scene(
         NodeMap.of(protocol.topology, labels, members),

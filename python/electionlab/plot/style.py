@@ -10,7 +10,6 @@ from __future__ import annotations
 import dataclasses
 import functools
 import math
-import textwrap
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -36,6 +35,7 @@ from electionlab._util.palette import ROUTINE as ROUTINE
 from electionlab._util.palette import SIGNS as SIGNS
 from electionlab._util.palette import SOFT_INK as SOFT_INK
 from electionlab._util.palette import TERMS as TERMS
+from electionlab._util.text import wrapped
 from electionlab.plot import sizes
 from electionlab.plot.layout import BELOW, EDGE_IN, TrueTypeFigure
 
@@ -268,10 +268,7 @@ def write_note(ax: Axes, text: str) -> None:
 def _wrap_to_axes(ax: Axes, text: str, letters_per_in: float) -> str:
     """Breaks text into lines that are no wider than the axes."""
     letters = max(int(ax.bbox.width / ax.figure.dpi * letters_per_in), 30)
-    lines = [
-        textwrap.wrap(line, letters, break_on_hyphens=False)
-        for line in _escaped_lines(text).split("\n")
-    ]
+    lines = [wrapped(line, letters, split_words=True) for line in _escaped_lines(text).split("\n")]
     return "\n".join(part for line in lines for part in line)
 
 
@@ -380,7 +377,7 @@ def sign_entry(sign: str, kinds: Iterable[str]) -> tuple[Artist, str]:
     look = SIGNS[sign]
     line = Line2D([], [], color=look.colour, linewidth=look.width, marker=look.marker, markersize=4)
     names = ", ".join(plain(kind, longest=22) for kind in kinds)
-    return line, textwrap.fill(names, 26, break_long_words=False, break_on_hyphens=False)
+    return line, "\n".join(wrapped(names, 26))
 
 
 def label_colour(sign: str) -> str:

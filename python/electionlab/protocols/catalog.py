@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import inspect
 import os
-import textwrap
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -24,6 +23,7 @@ from electionlab._util.labels import (
     read_nodes,
     ring_order,
 )
+from electionlab._util.text import wrapped
 from electionlab._util.validation import UsageWarning, no_such, path_of, user_stacklevel
 from electionlab.delays import Delay
 from electionlab.model.network import Resource, plain
@@ -365,13 +365,8 @@ def _option_doc(option: dict[str, Any]) -> str:
     if option["choices"]:
         some = "Of" if option["type"] == "mutations" else "One of"
         doc += f" {some} " + ", ".join(repr(c) for c in option["choices"]) + "."
-    return textwrap.fill(
-        f"{option['name']}: {doc} Default {_shown(option['default'])}.",
-        width=92,
-        initial_indent=" " * 4,
-        subsequent_indent=" " * 8,
-        break_on_hyphens=False,
-    )
+    text = f"{option['name']}: {doc} Default {_shown(option['default'])}."
+    return "\n".join(wrapped(text, 92, first=" " * 4, indent=" " * 8))
 
 
 def _class_doc(about: dict[str, Any], library: str = "") -> str:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.optional import require
+from electionlab._util.text import counted
 
 require("matplotlib")
 
@@ -104,7 +105,7 @@ def _sample(result: Sweep, measure: str, point: int, name: str) -> Sample:
         lines.append(f"{np.count_nonzero(censored):,} {within}")
     if unmeasured := result.trials[point] - values.size:
         lines.append(f"{unmeasured:,} not measured")
-    label = charts.wrapped(name) or charts.counted(result.trials[point], "trial")
+    label = charts.wrap_label(name) or counted(result.trials[point], "trial")
     label += "".join(f"\n({line})" for line in lines)
     return Sample.of(values, label, bound)
 
@@ -138,7 +139,7 @@ def plot_tail(
     charts.label_axes(ax, text.with_unit(words, unit), "probability of a longer time (1 - F)")
     limit, found = charts.amount(tail.above_ms, unit), f"{'< ' * tail.at_most}{tail.value:.2g}"
     definition = tail._point.definition
-    name = charts.wrapped(text.protocol_name(definition["protocol"]) if label is None else label)
+    name = charts.wrap_label(text.protocol_name(definition["protocol"]) if label is None else label)
     doubt = ", unreliable" * (tail.warning is not None and not tail.at_most)
     distributions.describe_curves(
         ax,
@@ -203,13 +204,13 @@ def _headline(what: str, unit: str, found: Sequence[Estimate]) -> str:
     if known and not bounds:
         low, high = min(one.low for one in known), max(one.high for one in known)
         if opened := sum(map(_is_open, known)):
-            remarks.append(f"open interval for {opened:,} of {charts.counted(len(found), 'point')}")
+            remarks.append(f"open interval for {opened:,} of {counted(len(found), 'point')}")
         elif len({one.value for one in known}) == 1:
             remarks.append(f"95 % interval: {style.digits(low)} to {charts.amount(high, unit)}")
         elif max(one.low for one in known) <= min(one.high for one in known):
             remarks.append("all intervals overlap")
     if 0 < (empty := len(found) - len(known) - len(bounds)) < len(found):
-        remarks.append(f"no data for {charts.counted(empty, 'point')}")
+        remarks.append(f"no data for {counted(empty, 'point')}")
     return title + f"{' ' if bounds else chr(10)}({'; '.join(remarks)})" * bool(remarks)
 
 
@@ -250,7 +251,7 @@ def _name_ticks(ax: Axes, which: str, values: Sequence[Any]) -> None:
     slant: dict[str, Any] = {"rotation": 40, "ha": "right", "rotation_mode": "anchor"}
     (ax.xaxis if which == "x" else ax.yaxis).set_ticks(
         range(0, len(values), step),
-        [charts.wrapped(name, 30 if turned else room) for name in names],
+        [charts.wrap_label(name, 30 if turned else room) for name in names],
         parse_math=False,
         **(slant if turned else {}),
     )
@@ -337,7 +338,7 @@ def plot_sweep_lines(
             "linestyle": "-" if numeric else "",
         }
         _draw_curve(ax, at, own, look)
-        entries.append((Line2D([], [], **look), charts.wrapped(name or "estimate")))
+        entries.append((Line2D([], [], **look), charts.wrap_label(name or "estimate")))
         if expected is not None:
             y = [expected(result.points[groups[name, where][0]]) for where in places]
             _draw_expected(ax, at, y, look)
@@ -352,7 +353,7 @@ def plot_sweep_lines(
     if expected is not None:
         handle = Line2D([], [], color=style.GREY, linestyle=_CLOSED_FORM, marker="_", linewidth=1.6)
         name = formula if isinstance(formula, str) else getattr(formula, "__name__", "formula")
-        entries.append((handle, charts.wrapped(f"closed form: {name}")))
+        entries.append((handle, charts.wrap_label(f"closed form: {name}")))
     charts.label_axes(ax, style.escaped(text.axis(result, x)), _y_label(ax, what, unit))
     charts.show_legend(ax, entries)
     pooled = f"; pooled over {', '.join(pool)}" if pool else ""
@@ -369,7 +370,7 @@ def plot_sweep_lines(
 
 def _y_label(ax: Axes, what: str, unit: str) -> str:
     """Returns the label of an upright axis, in lines that are no longer than the axis."""
-    return charts.wrapped(text.with_unit(what, unit), max(20, int(14 * charts.inches(ax)[1])))
+    return charts.wrap_label(text.with_unit(what, unit), max(20, int(14 * charts.inches(ax)[1])))
 
 
 def _set_swept_axis(ax: Axes, values: Sequence[Any], scale: Scale | None) -> None:
@@ -475,9 +476,7 @@ def _mark_entries(found: Sequence[Estimate]) -> list[tuple[Artist, str]]:
     for count, name, look in kinds:
         if count:
             handle = Line2D([], [], **{"color": style.GREY, "linestyle": "", **look})
-            entries.append(
-                (handle, charts.wrapped(f"{name} ({charts.counted(count, 'point')})", 36))
-            )
+            entries.append((handle, charts.wrap_label(f"{name} ({counted(count, 'point')})", 36)))
     return entries
 
 
@@ -646,7 +645,7 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
         )
         hatched.set_gid("lower-bound")
         ax.add_collection(hatched, autolim=False)
-        notes.append(f"hatched: lower bound ({charts.counted(len(bounds), 'cell')})")
+        notes.append(f"hatched: lower bound ({counted(len(bounds), 'cell')})")
     across = min(5.0, width / 3, height / 3)
     for has, marker, gid, note in (
         (_is_open, "^", "open-end", "△ open interval"),
@@ -664,7 +663,7 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
                 edgecolors=[ink(one) for one in marked.values()],
                 gid=gid,
             )
-            notes.append(f"{note} ({charts.counted(len(marked), 'cell')})")
+            notes.append(f"{note} ({counted(len(marked), 'cell')})")
     return notes
 
 

@@ -19,6 +19,7 @@ from electionlab._core import __version__, trial_measures
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
+from electionlab._util.text import counted
 from electionlab._util.validation import no_such, path_of, warn_direct_caller, whole_number
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS
@@ -188,7 +189,7 @@ class Sweep:
         return len(self.points)
 
     def __repr__(self) -> str:
-        count = f"{len(self.points)} point" + ("s" if len(self.points) != 1 else "")
+        count = counted(len(self.points), "point")
         over = f" over {', '.join(self.parameters)}" if self.parameters else ""
         ended = "; interrupted" if self.interrupted else ""
         trials = f"{sum(self.trials):,} trials{self._incomplete()}"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import dataclasses
 import re
-import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import wrapped
 from electionlab._util.validation import Named, whole_number
 from electionlab.classroom.case_studies.panels import Panel
 from electionlab.cluster.cluster import Cluster
@@ -89,9 +89,14 @@ class CaseResult:
     def __str__(self) -> str:
         wide = max(len(name) for name in self.facts)
         lines = [f"{self.case.title} (seed {self.seed}, rates over {self.runs} runs)", ""]
-        lines += [*_wrap_lines(self.case.question), "", *_wrap_lines(self.case.story), ""]
+        lines += [
+            *wrapped(self.case.question, _LINE_WIDTH),
+            "",
+            *wrapped(self.case.story, _LINE_WIDTH),
+            "",
+        ]
         lines += [f"  {name:<{wide}}  {shown(value)}" for name, value in self.facts.items()]
-        return "\n".join([*lines, "", *_wrap_lines(f"Source: {self.case.source}")])
+        return "\n".join([*lines, "", *wrapped(f"Source: {self.case.source}", _LINE_WIDTH)])
 
 
 @explained
@@ -179,10 +184,6 @@ class Cases(Named[Case]):
 def shown(value: Fact) -> str:
     """Formats a measured value, with at most three decimals."""
     return f"{value:,.3f}".rstrip("0").rstrip(".") if isinstance(value, float) else f"{value}"
-
-
-def _wrap_lines(text: str) -> list[str]:
-    return textwrap.wrap(text, _LINE_WIDTH)
 
 
 # --- helpers for the cases ------------------------------------------------------------------------

@@ -1,13 +1,14 @@
 """Formats durations and leader changes per month for the table and the figure of `advise`."""
 
+import functools
+
+from electionlab._util import text
+
 #: Below this number of leader changes per month, all rates count as equally good. It equals about
 #: one change in eight years.
 NEGLIGIBLE = 0.01
-
-
-def duration(ms: float) -> str:
-    """Formats a time with its unit and three significant digits."""
-    return f"{ms:.3g} ms" if ms < 999.5 else f"{float(f'{ms / 1000:.3g}'):g} s"
+#: Formats a time in ms. Round trips and fsyncs need fractions of a millisecond.
+duration = functools.partial(text.duration, precise=True)
 
 
 def rate(value: float) -> str:

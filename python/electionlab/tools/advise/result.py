@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
+from electionlab._util.text import counted, wrapped
 from electionlab._util.untrusted import shown
 from electionlab.sweeps.estimates import Estimate
 from electionlab.tools.advise.formatting import NEGLIGIBLE, duration, rate
@@ -40,8 +41,8 @@ def _cell_in_seconds(ms: float) -> str:
     return f"{ms / 1000:.{2 if ms < 9995 else 1}f}" if math.isfinite(ms) else "never"
 
 
-def _fill(text: str, indent: str = "") -> str:
-    return textwrap.fill(text, 96, subsequent_indent=indent)
+def _paragraph(text: str, indent: str = "") -> str:
+    return "\n".join(wrapped(text, indent=indent))
 
 
 def _format_cell(estimate: Estimate, show: Callable[[float], str]) -> str:
@@ -188,7 +189,7 @@ class Advice:
     def reason(self) -> str:
         """A text that explains why the recommended setting was chosen, or why there is none."""
         best, limit = self.recommended, self.tolerated_per_month
-        goal = f"within {limit:g} needless leader change{'' if limit == 1 else 's'} a month"
+        goal = f"within {counted(limit, 'needless leader change')} a month"
         if best is None:
             working = [row for row in self.rows if math.isfinite(row.failover_p99_ms.value)]
             if not working:
@@ -300,14 +301,16 @@ class Advice:
         return "\n".join([*lines, "", key, intervals])
 
     def __repr__(self) -> str:
-        members = f"{self.members} member{'s' * (self.members != 1)}"
+        members = counted(self.members, "member")
         parts = [f"{SYSTEMS[self.system].title} with {members}"]
-        parts += [_fill(self.disk_problem), self.table, _fill(self.comparison)]
+        parts += [_paragraph(self.disk_problem), self.table, _paragraph(self.comparison)]
         if self.recommended:
             until = " while the disk is this slow" if self.disk_problem else ""
             parts.append(f"Recommended{until}:\n{textwrap.indent(self.recommended.config, '  ')}")
-        parts += map(_fill, (self.reason, *(f"Warning: {text}" for text in self.warnings)))
+        parts += map(_paragraph, (self.reason, *(f"Warning: {text}" for text in self.warnings)))
         lists = {"The vendor's rules:": self.vendor_rules, "Assumptions:": self.assumptions}
         for title, items in lists.items():
-            parts.append("\n".join([title, *(_fill(f"- {shown(str(i))}", "  ") for i in items)]))
+            parts.append(
+                "\n".join([title, *(_paragraph(f"- {shown(str(i))}", "  ") for i in items)])
+            )
         return "\n\n".join(filter(None, parts))

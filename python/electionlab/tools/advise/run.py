@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import listed
 from electionlab._util.validation import above_zero, milliseconds, no_such, whole_number
 from electionlab.delays import DelayLike
 from electionlab.sweeps.estimates import Estimate, estimate
@@ -307,9 +308,8 @@ def _estimate_row(
     )
 
 
-def _listed(names: Sequence[str]) -> str:
-    *most, last = (_ARGUMENT_WORDS[name] for name in names)
-    return f"{', '.join(most)} and {last}" if most else last
+def _in_words(names: Sequence[str]) -> str:
+    return listed(_ARGUMENT_WORDS[name] for name in names)
 
 
 def _describe_guesses(
@@ -334,7 +334,7 @@ def _add_objections(advice: Advice, conditions: Conditions, measured: Collection
     # Each entry is the shortest timeout that may be recommended, and the reason.
     limits = []
     if missing := list(_describe_guesses(system, conditions, measured)):
-        why = f"may work, but measure your {_listed(missing)} before you go below the default"
+        why = f"may work, but measure your {_in_words(missing)} before you go below the default"
         limits.append((default_ms, why))
     if advice.disk_problem:
         limits.append((default_ms, "is below the default, which is unwise with this disk"))
@@ -414,7 +414,7 @@ def _side_effects(advice: Advice) -> Iterator[str]:
 
 def _assumptions(system: System, conditions: Conditions, measured: Collection[str]) -> list[str]:
     unknown = [name for name in _DEFAULTS if name not in measured]
-    defaults = f"These figures are guesses, not yours: the {_listed(unknown)}." if unknown else ""
+    defaults = f"These figures are guesses, not yours: the {_in_words(unknown)}." if unknown else ""
     tails = (
         "Beyond the highest given percentile, times follow a log-normal tail. The intervals do not "
         "cover this guess."

@@ -5,10 +5,10 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import os
-import textwrap
 from typing import Any
 
-from electionlab.tools.audit.timeline import in_sentence, seconds
+from electionlab._util.text import wrapped
+from electionlab.tools.audit.timeline import name_members, seconds
 from electionlab.tools.logs.lines import UNDATED_BEFORE
 
 #: How ISO 8601-2 writes a date that is not known.
@@ -105,8 +105,8 @@ class Change:
     def __str__(self) -> str:
         lines = [
             f"{iso(self.at)}  {self.cause.upper()}  {self.title}",
-            *wrapped(self.sentence, "  "),
-            *wrapped(self.failover_warning, "  "),
+            *paragraph(self.sentence, "  "),
+            *paragraph(self.failover_warning, "  "),
         ]
         for line in self.evidence:
             place = f"{os.path.basename(line.file)}:{line.line}"
@@ -136,7 +136,7 @@ class Leaderless:
     @property
     def who(self) -> str:
         """The members as text, such as "server 1 and server 2"."""
-        return " and ".join(map(in_sentence, self.members))
+        return name_members(self.members)
 
     @property
     def length(self) -> str:
@@ -180,8 +180,6 @@ class Member:
         return f"{text} (±{seconds(error / 1e3)})" if error else f"{text} (reference)"
 
 
-def wrapped(text: str, indent: str) -> list[str]:
-    """Wraps a paragraph into lines of 100 columns."""
-    return textwrap.wrap(
-        text, 100, initial_indent=indent, subsequent_indent="  ", break_on_hyphens=False
-    )
+def paragraph(text: str, first: str) -> list[str]:
+    """Wraps a paragraph of the report, whose first line begins with ``first``."""
+    return wrapped(text, 100, first=first, indent="  ")

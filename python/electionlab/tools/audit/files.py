@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from electionlab._util.log_files import log_files
+from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
 from electionlab.tools.logs.events import LogEvent
 from electionlab.tools.logs.lines import DAY, UNDATED_BEFORE, has_no_year, utc
@@ -64,7 +65,7 @@ def how_much_was_read(files: Sequence[LogFile]) -> str:
     """Returns the sentence under the headline that says how much of the input was used."""
     read = [file for file in files if not file.skipped]
     lines, used = sum(f.lines for f in read), sum(f.understood for f in read)
-    text = f"Read {_counted(lines, 'line')} in {_counted(len(read), 'file')} and used {used:,}"
+    text = f"Read {counted(lines, 'line')} in {counted(len(read), 'file')} and used {used:,}"
     names = [os.path.basename(file.name) for file in read]
     if 1 < len(read) == len(set(names)) <= _MAX_NAMED_FILES:
         each = (f"{f.understood:,} of {name}" for f, name in zip(read, names, strict=True))
@@ -73,7 +74,7 @@ def how_much_was_read(files: Sequence[LogFile]) -> str:
         "file": len(files) - len(read),
         "line": sum(sum(_unread_line_counts(f).values()) for f in read),
     }
-    skipped = " and ".join(_counted(count, noun) for noun, count in left_out.items() if count)
+    skipped = " and ".join(counted(count, noun) for noun, count in left_out.items() if count)
     return f"{text}; skipped {skipped}." if skipped else f"{text}."
 
 
@@ -190,7 +191,3 @@ def _cross_midnight(events: Sequence[LogEvent]) -> None:
 def _name_files(names: Sequence[str]) -> str:
     more = f" and {len(names) - _MAX_NAMED_FILES:,} more" if len(names) > _MAX_NAMED_FILES else ""
     return ", ".join(shown(name, 200) for name in names[:_MAX_NAMED_FILES]) + more
-
-
-def _counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"

@@ -13,8 +13,9 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
-from electionlab.tools.audit.changes import Evidence, iso, wrapped
+from electionlab.tools.audit.changes import Evidence, iso, paragraph
 from electionlab.tools.audit.etcd_meanwhile import EtcdHistory
 from electionlab.tools.audit.timeline import seconds, time_of
 from electionlab.tools.logs.leases import LeaseLine
@@ -119,7 +120,7 @@ class LeaseLoss:
 
     def __str__(self) -> str:
         lines = [f"{self.when}  {self.cause.upper()}  {self.title}"]
-        lines += [*wrapped(self.sentence, "  "), *wrapped(self.etcd_sentence, "  ")]
+        lines += [*paragraph(self.sentence, "  "), *paragraph(self.etcd_sentence, "  ")]
         for line in self.evidence:
             clock = f"{iso(line.at)[11:-1]} " if self.at else ""
             lines.append(f"    {clock}{os.path.basename(line.file)}:{line.line}  {line.message}")
@@ -348,7 +349,7 @@ def _describe_doubt(logs: Sequence[Log], lines: list[LeaseLine]) -> str:
     if count := len({(x.lease, x.at) for x in lines if x.kind == "acquired"}):
         parts.append(f"a lease was acquired {'once' if count == 1 else f'{count} times'}")
     if errors := sum(log.leases.errors for log in logs):
-        parts.append(f"{errors} request{'s' * (errors > 1)} for a lease failed")
+        parts.append(f"{counted(errors, 'request')} for a lease failed")
     return " and ".join(parts)
 
 
@@ -387,7 +388,7 @@ def headline_of(losses: Sequence[LeaseLoss], doubt: str = "") -> str:
     if not losses:
         return f"{CONTROLLERS}: no line says that a lease was lost{doubt and f', but {doubt}'}"
     causes = collections.Counter(loss.cause for loss in losses).most_common()
-    count = "1 LEASE" if len(losses) == 1 else f"{len(losses)} LEASES"
+    count = counted(len(losses), "lease").upper()
     text = f"{CONTROLLERS}: {count} LOST ({', '.join(f'{n} {cause}' for cause, n in causes)})"
     for kind, words in (("disk", "etcd's disk stalled"), ("no_leader", "etcd had no leader")):
         if times := sum(loss.etcd == kind for loss in losses):

@@ -6,7 +6,8 @@ import datetime
 from collections.abc import Iterable, Iterator, Sequence
 
 from electionlab.tools.audit.changes import Change, Leaderless, Member
-from electionlab.tools.audit.warning_signs import WarningSign, listed
+from electionlab.tools.audit.timeline import name_members
+from electionlab.tools.audit.warning_signs import WarningSign
 
 #: Where to look after each cause. A test keeps the table in the operators' guide equal to this.
 WHERE_TO_LOOK = {
@@ -50,13 +51,13 @@ def next_steps(
             "a deployment that restarts them all at once."
         )
     for cause in dict.fromkeys(change.cause for change in changes):
-        who = _name_members(
+        who = _name_known_members(
             c.from_ for c in changes if c.cause == cause and cause not in _CAUSES_OUTSIDE_LEADER
         )
         yield f"For the cause {cause}{who and f' ({who})'}, check {WHERE_TO_LOOK[cause]}."
     yield from _steps_for_signs(changes, signs)
     if changes and (
-        missing := _name_members(member.name for member in members if not member.files)
+        missing := _name_known_members(member.name for member in members if not member.files)
     ):
         yield f"Run the audit again with the logs of all members. It has none from {missing}."
     if guess and changes:
@@ -82,22 +83,22 @@ def _steps_for_signs(changes: Sequence[Change], signs: Sequence[WarningSign]) ->
         return {peer for sign in open_signs if sign.kind == kind for peer in sign.peers}
 
     slow = reporting("slow_sync")
-    if who := _name_members(slow):
+    if who := _name_known_members(slow):
         yield (
             f"Disk syncs were slow on {who}, so check {WHERE_TO_LOOK['disk']}. Writes stall "
             "while a majority waits for its disks, even if the leader stays."
         )
-    if who := _name_members(reporting("late_heartbeat") - slow):
+    if who := _name_known_members(reporting("late_heartbeat") - slow):
         yield f"Heartbeats were late on {who}, so check fsync latency and CPU limits."
-    if who := _name_members(reporting("pause")):
+    if who := _name_known_members(reporting("pause")):
         yield f"The process paused on {who}, so check {WHERE_TO_LOOK['paused']}."
     lost = peers("lost_peer")
-    if who := _name_members(lost):
+    if who := _name_known_members(lost):
         yield (
             f"Contact with {who} was lost. Unless a start or stop explains that, check "
             f"{WHERE_TO_LOOK['isolated']}."
         )
-    if who := _name_members(peers("rejected_vote") - lost):
+    if who := _name_known_members(peers("rejected_vote") - lost):
         yield (
             f"Vote requests from {who} were rejected. A member asks for votes when it misses the "
             "leader's heartbeats, so check the leader's load and the link to it."
@@ -121,6 +122,6 @@ def _is_explained(sign: WarningSign, changes: Sequence[Change]) -> bool:
     return all(any(belongs(at, change) for change in changes) for at in (sign.first, sign.last))
 
 
-def _name_members(names: Iterable[str | None]) -> str:
+def _name_known_members(names: Iterable[str | None]) -> str:
     known = sorted({name for name in names if name})
-    return listed(known) if known else ""
+    return name_members(known)

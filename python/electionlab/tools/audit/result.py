@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
+from electionlab._util.text import counted, listed
 from electionlab._util.validation import path_of, whole_number
-from electionlab.tools.audit.changes import NO_DATE, Change, Leaderless, Member, iso, wrapped
+from electionlab.tools.audit.changes import NO_DATE, Change, Leaderless, Member, iso, paragraph
 from electionlab.tools.audit.files import LogFile, how_much_was_read
 from electionlab.tools.audit.html_report import report_of
 from electionlab.tools.audit.lease_losses import CONTROLLERS, LeaseLoss, headline_of
 from electionlab.tools.audit.outlook import NOTHING_READ
-from electionlab.tools.audit.timeline import in_sentence, seconds
+from electionlab.tools.audit.timeline import name_members, seconds
 from electionlab.tools.audit.to_trace import Views
 from electionlab.tools.audit.warning_signs import WarningSign, by_member
 from electionlab.traces.observed import ObservedTrace
@@ -38,7 +39,7 @@ _TIMEOUT_SOURCES = {
 
 
 def _bullets(title: str, texts: Iterable[str]) -> str:
-    return "\n".join([title, *(line for text in texts for line in wrapped(text, "- "))])
+    return "\n".join([title, *(line for text in texts for line in paragraph(text, "- "))])
 
 
 @explained
@@ -101,11 +102,11 @@ class Audit:
             parts.append(f"NO LEADER when the logs end, for {search.length} so far")
         if count:
             causes = collections.Counter(change.cause for change in self.changes).most_common()
-            listed = ", ".join(f"{times} {cause}" for cause, times in causes)
+            by_cause = ", ".join(f"{times} {cause}" for cause, times in causes)
             lost = sum(change.to is None for change in self.changes)
             kinds = ((count - lost, "leader change"), (lost, "lost leader"))
-            counted = " and ".join(f"{n} {kind}{'s' * (n != 1)}" for n, kind in kinds if n)
-            parts.append(f"{counted} ({listed})")
+            totals = listed(counted(n, kind) for n, kind in kinds if n)
+            parts.append(f"{totals} ({by_cause})")
             if not self.changes[-1].to and not (search and search.certain):
                 parts.append("the logs end without naming a successor")
         elif self.doubt == NOTHING_READ:
@@ -132,13 +133,16 @@ class Audit:
         if self.crash_failover_ms:
             low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
             found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
-        if len(clocks := [f"{in_sentence(m.name)} {m.clock}" for m in self.members if m.files]) > 1:
+        if (
+            len(clocks := [f"{name_members([m.name])} {m.clock}" for m in self.members if m.files])
+            > 1
+        ):
             found.append(f"Clock offsets: {', '.join(clocks)}.")
         return found
 
     def __str__(self) -> str:
         about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
-        head = "\n".join(line for text in about for line in wrapped(text, ""))
+        head = "\n".join(line for text in about for line in paragraph(text, ""))
         return "\n\n".join(
             [head, *map(str, (*self.lease_losses, *self.changes)), *self._describe_ending()]
         )

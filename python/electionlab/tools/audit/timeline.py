@@ -10,6 +10,7 @@ import operator
 import re
 from collections.abc import Iterable, Set
 
+from electionlab._util.text import duration, listed
 from electionlab._util.untrusted import shown
 from electionlab.tools.logs.events import ALL_KINDS, Format, Kind, LogEvent
 
@@ -128,19 +129,14 @@ class ClusterLog:
     def called(self, *members: str) -> str:
         """Formats the names of some members for a sentence, such as "server 1 and server 2"."""
         names = sorted({self.name(member) or "the old leader" for member in members})
-        *rest, last = map(in_sentence, names)
-        return f"{', '.join(rest)} and {last}" if rest else last
+        return name_members(names)
 
 
-def in_sentence(name: str) -> str:
-    """Returns a member's name for a sentence, in which a bare number becomes "server 1"."""
-    return f"server {name}" if name.isdecimal() else name
+def name_members(names: Iterable[str]) -> str:
+    """Lists names for a sentence, in which a bare number becomes "server 1"."""
+    return listed(f"server {name}" if name.isdecimal() else name for name in names)
 
 
 def seconds(span: float) -> str:
-    """Formats a duration in seconds with a suitable unit, from ms to hours."""
-    if abs(span) < 0.9995:
-        return f"{round(span * 1000)} ms"
-    if abs(span) < 120:
-        return f"{span:.1f} s"
-    return f"{span / 60:.0f} min" if abs(span) < 7200 else f"{span / 3600:.1f} h"
+    """Formats a duration that is given in seconds, like all times in a log."""
+    return duration(span * 1000)

@@ -9,9 +9,10 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
 from electionlab.tools.audit.changes import Member, iso
-from electionlab.tools.audit.timeline import ClusterLog, in_sentence, seconds
+from electionlab.tools.audit.timeline import ClusterLog, name_members, seconds
 from electionlab.tools.logs.events import Kind, LogEvent
 from electionlab.tools.logs.formats import HASHICORP
 from electionlab.tools.logs.lines import utc
@@ -62,20 +63,14 @@ class WarningSign:
     def __str__(self) -> str:
         _, noun, link = _SIGN_KINDS[self.kind]
         several = self.count > 1
-        text = f"{'at least ' if self.at_least else ''}{self.count} {noun}{'s' * several}"
+        text = f"{'at least ' if self.at_least else ''}{counted(self.count, noun)}"
         if self.peers:
-            text += f" {link} {listed(self.peers)}"
+            text += f" {link} {name_members(self.peers)}"
         if self.longest_ms is not None:
             text += f"{', the longest' if several else ' of'} {seconds(self.longest_ms / 1e3)}"
         first, last = (iso(at)[:19].replace("T", " ") for at in (self.first, self.last))
         when = first if first == last else f"{first} to {last.removeprefix(first[:11])}"
         return f"{text} ({when}, {os.path.basename(self.evidence_at)})"
-
-
-def listed(names: Sequence[str]) -> str:
-    """Formats members' names for a sentence, such as "server 1 and server 2"."""
-    *rest, last = map(in_sentence, names)
-    return f"{', '.join(rest)} and {last}" if rest else last
 
 
 def warning_signs(record: ClusterLog, files: Sequence[Log]) -> Iterator[WarningSign]:
@@ -116,7 +111,7 @@ def by_member(signs: Sequence[WarningSign], members: Sequence[Member]) -> dict[s
         found.setdefault(sign.member, []).append(str(sign))
     logged = {member.name for member in members if member.files}
     return {
-        listed([name or "unknown author"]): texts
+        name_members([name or "unknown author"]): texts
         or ["none in the lines that were read" if name in logged else "not known (no log)"]
         for name, texts in found.items()
     }

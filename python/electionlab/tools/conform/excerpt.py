@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Sequence
 from typing import Any
 
+from electionlab._util.text import wrapped
 from electionlab.tools.conform.record import FROM_LEADER, NOBODY, Message, RaftEvent, Record
 from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.traces.observed import Recorder
@@ -62,7 +62,7 @@ class Excerpt:
                 self._add_event(now, e, view)
                 if e.line == line:
                     # Wrap the explanation, because the debugger's log pane is narrow.
-                    for i, part in enumerate(textwrap.wrap(reason, 48)):
+                    for i, part in enumerate(wrapped(reason, 48, split_words=True)):
                         kind = "note" if i else "violation"
                         self._rows.add(now, kind, node=self._nodes[e.server], text=part)
             else:

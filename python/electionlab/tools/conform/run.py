@@ -7,12 +7,12 @@ import dataclasses
 import io
 import json
 import os
-import textwrap
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
+from electionlab._util.text import counted, wrapped
 from electionlab._util.validation import path_of, truth, whole_number
 from electionlab.tools.conform import liveness
 from electionlab.tools.conform.excerpt import Excerpt
@@ -101,29 +101,29 @@ class Conformance:
 
     def __str__(self) -> str:
         head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""
-        lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
+        lines = [self.verdict + head, *wrapped(self._headline + ".")]
         lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
-        lines += [line for w in self.warnings for line in textwrap.wrap(f"Warning: {w}.", 96)]
+        lines += [line for w in self.warnings for line in wrapped(f"Warning: {w}.")]
         lines += self._coverage_lines()
         if self.assumption:
-            lines += textwrap.wrap(f"Assumed: {self.assumption}.", 96)
+            lines += wrapped(f"Assumed: {self.assumption}.")
         return "\n".join(lines)
 
     def _coverage_lines(self) -> list[str]:
         """Says what was read, what was not understood, and which rules could not be checked."""
         counts = ", ".join(f"{count:,} {kind}" for kind, count in self.kinds.items())
-        lines = _wrap_lines(f"Read: {counts or 'no event'}.")
+        lines = wrapped(f"Read: {counts or 'no event'}.", indent="    ")
         if self.unread:
-            lines.append(f"Not understood: {_count(self.unread_lines, 'line')}.")
+            lines.append(f"Not understood: {counted(self.unread_lines, 'line')}.")
         for group in self.unread[:_PRINTED_UNREAD_GROUPS]:
-            more = f", like {_count(group.count - 1, 'other line')}" if group.count > 1 else ""
+            more = f", like {counted(group.count - 1, 'other line')}" if group.count > 1 else ""
             lines.append(f"{group.line:>7} | {group.text}")
             lines.append(f"{'':>7}   {group.reason}{more}")
         if self.unchecked:
             # Beside a violation or a doubt, the names of the other rules would only distract.
             names = f" ({', '.join(self.unchecked)})" if self.verdict == "valid" else ""
-            lines += _wrap_lines(
-                f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}."
+            lines += wrapped(
+                f"Not checked: {len(self.unchecked)} of {len(RULES)} rules{names}.", indent="    "
             )
         return lines
 
@@ -171,14 +171,6 @@ class Conformance:
         renamed = [(n, name) for n, name in enumerate(excerpt.servers, start=1) if str(n) != name]
         title += "".join(f", node {node} is server {name}" for node, name in renamed)
         excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
-
-
-def _wrap_lines(text: str) -> list[str]:
-    return textwrap.wrap(text, 96, subsequent_indent="    ")
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 @explained
@@ -343,7 +335,7 @@ def _judge_record(record: Record, complete: bool, data: bytes) -> Conformance:
     if broken is None:
         if doubt:
             return Conformance(verdict="unknown", sentence=doubt, **about)
-        sentence = f"Raft allows all {_count(len(lines), 'event')}"
+        sentence = f"Raft allows all {counted(len(lines), 'event')}"
         return Conformance(verdict="valid", sentence=sentence, **about)
     sentence = untrusted.shown(f"server {broken.server} {broken.description}", 600)
     if record.doubt and broken.line >= record.doubt[0]:

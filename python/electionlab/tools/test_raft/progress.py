@@ -12,6 +12,7 @@ import weakref
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from electionlab._util.text import counted, listed
 from electionlab.checker.shrinking import smallest
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Link, Machine, Network
@@ -87,8 +88,7 @@ def _draw_faults(nodes: int, seed: int, may_restart: bool = True) -> list[_Fault
 
 
 def _node_names(nodes: Sequence[int]) -> str:
-    *others, last = nodes
-    return f"nodes {', '.join(map(str, others))} and {last}" if others else f"node {last}"
+    return f"{'node' if len(nodes) == 1 else 'nodes'} {listed(nodes)}"
 
 
 class _Run:
@@ -213,8 +213,7 @@ class _Run:
         if fault.kind == "propose" and self.has_log:
             for _ in range(int(fault.size)):
                 self.propose(node)
-            noun = "proposals" if fault.size > 1 else "proposal"
-            self.note(f"{name} gets {fault.size:g} {noun}")
+            self.note(f"{name} gets {counted(fault.size, 'proposal')}")
         elif fault.kind == "delay":
             late = Link(loss_probability=0.1, reorder_probability=0.25, reorder_delay_ms=(0, ms))
             cluster.set_link(late)

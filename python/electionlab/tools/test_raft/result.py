@@ -5,10 +5,10 @@ from __future__ import annotations
 import bisect
 import dataclasses
 import os
-import textwrap
 from typing import Any, Literal
 
 from electionlab._util.call_errors import explained
+from electionlab._util.text import counted, wrapped
 from electionlab._util.untrusted import shown
 from electionlab.cluster.cluster import Cluster
 from electionlab.tools.test_raft import progress, timer_rules
@@ -89,8 +89,8 @@ class RaftTest:
         if self.statement:
             place = f"section {self.paper}" if self.paper[:1].isdigit() else self.paper
             source = f" (Raft paper, {place})" if place else ""
-            lines += _wrap_lines(f"The rule: {self.statement[:-1]}{source}.")
-        lines += _wrap_lines(_headline(self.sentence))
+            lines += _hanging_lines(f"The rule: {self.statement[:-1]}{source}.")
+        lines += _hanging_lines(_headline(self.sentence))
         lines += self._run_lines()
         if self.output:
             lines += ["", *(f"  | {line}" for line in self.output.splitlines()), ""]
@@ -98,7 +98,7 @@ class RaftTest:
             lines += self._coverage_lines()
         for kind, texts in (("Note", self.notes), ("Warning", self.warnings)):
             lines += [
-                line for text in texts for line in _wrap_lines(f"{kind}: {text.rstrip('.')}.")
+                line for text in texts for line in _hanging_lines(f"{kind}: {text.rstrip('.')}.")
             ]
         if self.verdict == "failed" and self.schedule:
             lines.append(f"Repeat it: {self.repeat}")
@@ -111,9 +111,9 @@ class RaftTest:
         lines = ["", f"The run (schedule {self.schedule}, seed {self.seed}{shrunk}):"]
         skipped = max(0, len(self.steps) - _SHOWN_STEPS)
         if skipped:
-            lines.append(f"      ({_count(skipped, 'earlier step')})")
+            lines.append(f"      ({counted(skipped, 'earlier step')})")
         for number, step in enumerate(self.steps[skipped:], skipped + 1):
-            lines += _wrap_lines(f"{number:>4}  {step}", indent=10)
+            lines += _hanging_lines(f"{number:>4}  {step}", indent=10)
         return lines if self.output else [*lines, ""]
 
     def _coverage_lines(self) -> list[str]:
@@ -127,16 +127,16 @@ class RaftTest:
                 for count, some in names.items()
             )
             totals = ", ".join(f"{count:,} {name}" for name, count in self.totals.items())
-            lines += _wrap_lines(f"Runs: {runs}.") + _wrap_lines(
+            lines += _hanging_lines(f"Runs: {runs}.") + _hanging_lines(
                 f"In all: {totals.replace('_', ' ')}."
             )
         for name, reasons in self.missed.items():
             for reason, count in reasons.items():
-                runs = _count(self.runs[name], "run")
-                lines += _wrap_lines(f"Missed in {count} of {runs} of {name}: {reason}.")
+                runs = counted(self.runs[name], "run")
+                lines += _hanging_lines(f"Missed in {count} of {runs} of {name}: {reason}.")
         for reason in dict.fromkeys(self.unchecked.values()):
             rules = ", ".join(rule for rule, why in self.unchecked.items() if why == reason)
-            lines += _wrap_lines(f"Not checked: {rules} ({reason}).")
+            lines += _hanging_lines(f"Not checked: {rules} ({reason}).")
         return lines
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -176,11 +176,5 @@ def _headline(sentence: str) -> str:
     return sentence[:1].upper() + sentence[1:].removesuffix(".") + "."
 
 
-def _wrap_lines(text: str, indent: int = 4) -> list[str]:
-    return textwrap.wrap(
-        text, 96, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
-    )
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+def _hanging_lines(text: str, indent: int = 4) -> list[str]:
+    return wrapped(text, indent=" " * indent)

@@ -17,6 +17,7 @@ from typing import Any
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.progress import CountCallback, counted, show_status
+from electionlab._util.text import counted as count_noun
 from electionlab._util.validation import above_zero, no_such, truth, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.tools.test_raft import EXAMPLE, course, safety
@@ -264,7 +265,7 @@ class _Test:
                     return self._failure_verdict(outcome)
         self._check_repeatability(launch(nodes), outcome)
         total = sum(self._runs.values())
-        count = "1 run" if total == 1 else f"{total:,} runs"
+        count = count_noun(total, "run")
         subject = "no rule of elections" if self.election_only else "no rule"
         sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+from electionlab._util.text import listed
 from electionlab._util.untrusted import shown
 from electionlab.tools.test_raft.judge import Judge
 from electionlab.tools.test_raft.steps import History, Step
@@ -36,7 +37,7 @@ class Story:
                 causes = _causes(step) if step.node in started else ["starts"]
                 stores = ["writes to its disk"] if "store" in step.answer and step.before else []
                 parts = causes + (list(_effects(step)) or stores)
-                self.sentences.append(f"node {step.node} {_join_with_and(parts)}")
+                self.sentences.append(f"node {step.node} {listed(parts)}")
                 self.lines.append(line)
             started.add(step.node)
 
@@ -65,17 +66,13 @@ def changes(step: Step) -> bool:
     return any(old.get(name) != new.get(name) for name in _STATE_FIELDS)
 
 
-def _join_with_and(parts: list[str]) -> str:
-    return " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
-
-
 def _value_text(value: Any) -> str:
     return "a no-op" if value is None else shown(json.dumps(value), 20)
 
 
 def _list_first_items(parts: list[str]) -> str:
     more = len(parts) - _MAX_LISTED_ITEMS + 1
-    return _join_with_and(parts if more < 2 else [*parts[: _MAX_LISTED_ITEMS - 1], f"{more} more"])
+    return listed(parts if more < 2 else [*parts[: _MAX_LISTED_ITEMS - 1], f"{more} more"])
 
 
 def _name_message(message: dict[str, Any]) -> str:
