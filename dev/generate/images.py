@@ -47,7 +47,9 @@ def example(page: str, containing: str) -> dict[str, Any]:
     """Runs the first example on a page that contains a text, and returns its variables."""
     blocks = re.findall(r"```python\n(.*?)```", (DOCS / page).read_text(encoding="utf-8"), re.S)
     variables: dict[str, Any] = {"el": el}
-    exec(re.sub(r".*(savefig|to_html).*", "", next(b for b in blocks if containing in b)), variables)
+    exec(
+        re.sub(r".*(savefig|to_html).*", "", next(b for b in blocks if containing in b)), variables
+    )
     return variables
 
 

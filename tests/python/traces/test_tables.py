@@ -131,13 +131,13 @@ def test_every_protocol_has_tables_of_messages_and_leaders(name: str) -> None:
 
 
 @pytest.mark.parametrize("table", ["messages", "votes", "leaders", "to_frame"])
-def test_without_pandas_a_table_names_the_extra(
+def test_without_pandas_a_table_says_how_to_get_it(
     table: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     trace = settled(el.Raft(3)).trace
     monkeypatch.setitem(sys.modules, "pandas", None)
     with pytest.raises(
-        ModuleNotFoundError, match="`import pandas`" if system.BROWSER else r"electionlab\[sweep\]"
+        ModuleNotFoundError, match="`import pandas`" if system.BROWSER else "pip install pandas"
     ):
         getattr(trace, table)()
     assert trace.to_mermaid()
