@@ -3,7 +3,7 @@
 It measures handovers after a resignation, and then shows what each client does under one fault of
 each kind. That takes about eight minutes, most of which is waiting. It needs etcd, etcdctl,
 ZooKeeper and kazoo, and fails if a case could not be played or if our handover is too slow.
-The servers, the proxy and the contenders' processes are those of tests/client_faults.
+The servers, the proxy and the contenders' processes are those of bench/servers/client_faults.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.peers.election_clients import EXITS
-from tests.client_faults import harness, scenarios
-from tests.client_faults.harness import Contender, GaveUpError, Run, Trial
-from tests.client_faults.proxy import Message, Trap
+from bench.servers.client_faults import harness, scenarios
+from bench.servers.client_faults.harness import Contender, GaveUpError, Run, Trial
+from bench.servers.client_faults.proxy import Message, Trap
 
 #: The default of our client and of kazoo. The outages are multiples of it.
 TTL_S = 10
@@ -380,8 +380,8 @@ def print_table(header: list[str], rows: Iterable[list[object]]) -> None:
 async def start_servers(stack: contextlib.AsyncExitStack, seed: int) -> Runs:
     """Starts three members of each system, which run until the stack is closed."""
     return {
-        system: await stack.enter_async_context(Run(system, seed, login=False))
-        for system in harness.SYSTEMS
+        system: await stack.enter_async_context(Run(cluster(), seed, login=False))
+        for system, cluster in harness.SYSTEMS.items()
     }
 
 

@@ -1,4 +1,4 @@
-"""Draws the figures of docs/validation/calibration.md.
+"""Draws the figures of docs/validation/calibration.md and client.md.
 
     python bench/accuracy/calibration.py [NAME...]
 
@@ -18,104 +18,30 @@ from typing import Any
 os.environ.setdefault("MPLBACKEND", "Agg")
 
 import matplotlib.pyplot as plt
-from kazoo.client import KazooClient
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))  # for bench.servers
 
 from bench.servers.calibration.plot import plot_calibration, plot_formula
 from bench.servers.calibration.run import calibrate
-from bench.servers.contest import Contest
+from bench.servers.client_faults.harness import Trial
+from bench.servers.client_faults.mistakes import provoke
 from bench.servers.etcd import EtcdCluster
-from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab.plot.style import write_title
+from electionlab.traces.observed import ObservedTrace, Recorder
 
 ROOT = Path(__file__).resolve().parents[2]
 IMAGES = ROOT / "docs" / "images"
 MEASURED = ROOT / "bench/accuracy/data"
 
 
-def one_etcd() -> EtcdCluster:
-    return EtcdCluster(1, heartbeat_ms=20, election_ms=200, partitions=False)
-
-
-def run_contest(contest: Contest, scenario: Callable[[Contest], None], rest_s: float = 0.5) -> Any:
-    """Runs a scenario once all contenders have started, and returns the trace."""
-    with contest:
-        contest.wait_leader()
-        contest.wait_ready()
-        time.sleep(rest_s)
-        scenario(contest)
-        time.sleep(rest_s)
-        return contest.trace
-
-
-def save(trace: Any, name: str, title: str, *, around: str = "") -> None:
-    """Plots a trace, starting just before the action ``around`` or else the first leader."""
-    rows = [trace.row(number) for number in range(len(trace))]
-    first = next(
-        r for r in rows if (r.get("action") == around if around else r["kind"] == "leader")
-    )
-    before_ms = 500 if around else 150
-    start_ms = max(0.0, first["time_ns"] / 1e6 - before_ms)
-    ax = trace.plot(start_ms=start_ms, late_after_ms=1000)
+def save(trace: Any, name: str, title: str) -> None:
+    """Plots a trace, starting just before its first leader."""
+    rows = map(trace.row, range(len(trace)))
+    first = next(row for row in rows if row["kind"] == "leader")
+    ax = trace.plot(start_ms=max(0.0, first["time_ns"] / 1e6 - 150))
     write_title(ax, title)
     ax.figure.savefig(IMAGES / f"{name}.png", dpi=100, bbox_inches="tight")
     plt.close(ax.figure)
-
-
-def crash_and_resign(contest: Contest) -> None:
-    first = contest.crash()
-    second = contest.wait_leader(other_than=first)
-    time.sleep(0.5)
-    contest.resign(second)
-    contest.wait_leader(other_than=second)
-
-
-def pause_past_the_ttl(contest: Contest) -> None:
-    paused = contest.pause()
-    other = contest.wait_leader(other_than=paused)
-    while contest.writes[-1].node != other:
-        time.sleep(0.01)
-    time.sleep(0.07)  # so that the writes of both can be told apart
-    contest.resume(paused)
-
-
-def cut_off(contest: Contest) -> None:
-    contest.cut_off()
-    time.sleep(2.0)
-    contest.heal()
-    time.sleep(0.5)
-
-
-def three_contenders() -> None:
-    with one_etcd() as cluster:
-        trace = run_contest(Contest(cluster, ttl_s=1, work_ms=150), crash_and_resign)
-    save(trace, "calibration_contenders", "three contenders on etcd: kill -9, then a resignation")
-
-
-def paused_leader() -> None:
-    for fenced in (False, True):
-        with one_etcd() as cluster:
-            contest = Contest(cluster, contenders=2, ttl_s=1, work_ms=150, fenced=fenced)
-            trace = run_contest(contest, pause_past_the_ttl)
-        how = "with tokens: its write is refused" if fenced else "no tokens: its write lands"
-        name = "calibration_fenced" if fenced else "calibration_unfenced"
-        save(trace, name, f"SIGSTOP past the TTL, {how}", around="pause")
-
-
-def partition() -> None:
-    with one_etcd() as cluster:
-        contest = Contest(cluster, ttl_s=1, work_ms=150, partitions=True)
-        trace = run_contest(contest, cut_off)
-    save(trace, "calibration_cut_off", "the leader is cut off from etcd by the proxy")
-
-
-def zookeeper() -> None:
-    with ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
-        trace = run_contest(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
-    save(
-        trace, "calibration_zookeeper", "three contenders on ZooKeeper: kill -9, then a resignation"
-    )
 
 
 def servers() -> None:
@@ -143,57 +69,45 @@ def servers() -> None:
     )
 
 
-def late_put(contest: Contest) -> None:
-    late = next(n for n in (1, 2) if n not in contest.leaders[:1])
-    contest.crash(late)
-    contest.restart(late)
-    time.sleep(1.5)
+def roles_in(trial: Trial) -> ObservedTrace:
+    """A trace of who says that it leads, until the scenario ends. Its epochs are the tokens."""
+    names = [contender.name for contender in trial.contenders]
+    recorder = Recorder("contenders", len(names), trial.run.servers.system)
+    history = trial.history()
+    tokens = dict.fromkeys(names, 0)
 
+    def since_begin_ns(time_s: float) -> int:
+        return round((time_s - trial.events[0]["t"]) * 1e9)
 
-def vanishing(contest: Contest) -> None:
-    client = KazooClient(contest.endpoints[0])
-    client.start()
-    waiter = next(n for n in (1, 2) if n not in contest.leaders)
-    contest.crash(waiter)
-    while len(client.get_children(contest.path)) > 1:
-        time.sleep(0.01)
-    contest.restart(waiter)
-    while len(client.get_children(contest.path)) < 2:
-        time.sleep(0.01)
-    contest.resign()  # the waiter has listed the queue, but does not watch its predecessor yet
-    client.stop()
-    client.close()
-    time.sleep(2.0)
+    def record_role(time_s: float, who: str, role: str) -> None:
+        node = names.index(who) + 1
+        leader = node if role == "leader" else 0
+        recorder.view(since_begin_ns(time_s), node, role, leader, tokens[who])
+
+    for event in history:
+        if event["kind"] in ("campaign", "lost"):
+            record_role(event["t"], event["who"], "follower")
+        elif event["kind"] == "elected":
+            tokens[event["who"]] = event["token"]
+            record_role(event["t"], event["who"], "leader")
+        elif event["kind"] == "fault" and event["effect"] == "pause":
+            record_role(event["t"], event["who"], "paused")
+            record_role(event["until"], event["who"], "leader")
+    last_close_s = max(event["t"] for event in history if event["kind"] == "close")
+    return recorder.trace(since_begin_ns(last_close_s - 0.05))
 
 
 def mistakes() -> None:
-    with one_etcd() as cluster:
-        contest = Contest(
-            cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unconditional_put", fenced=False
-        )
-        save(
-            run_contest(contest, late_put),
-            "calibration_unconditional_put",
-            "unconditional_put: whoever puts last leads, and the first as well",
-        )
-        contest = Contest(
-            cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unread_renewal", fenced=False
-        )
-        save(
-            run_contest(contest, pause_past_the_ttl, 1.2),
-            "calibration_unread_renewal",
-            "unread_renewal: after a pause it leads on, beside the new leader",
-            around="pause",
-        )
-    with ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
-        contest = Contest(
-            ensemble, contenders=2, ttl_s=1, work_ms=150, recipe="ignored_vanishing", rest_s=0.1
-        )
-        save(
-            run_contest(contest, vanishing),
-            "calibration_ignored_vanishing",
-            "ignored_vanishing: the leader has resigned, and nobody leads",
-        )
+    for recipe, name, title in (
+        (
+            "UnconditionalPut",
+            "unconditional_put",
+            "The second contender leads, and so does the first",
+        ),
+        ("UnreadRenewal", "unread_renewal", "After its pause, node 1 leads beside its successor"),
+        ("IgnoredVanishing", "ignored_vanishing", "Node 1 has resigned, but node 2 never leads"),
+    ):
+        save(roles_in(provoke(recipe)), f"client_{name}", title)
 
 
 def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
@@ -236,10 +150,6 @@ def renewals() -> None:
 ALL: dict[str, Callable[[], None]] = {
     f.__name__: f
     for f in (
-        three_contenders,
-        paused_leader,
-        partition,
-        zookeeper,
         servers,
         mistakes,
         etcd_downtimes,

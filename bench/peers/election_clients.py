@@ -1,4 +1,4 @@
-"""`etcdctl elect` and kazoo's `Election` as contenders for tests/client_faults/contender.py.
+"""`etcdctl elect` and kazoo's `Election` as contenders for bench/servers/client_faults.
 
 Each is used as its documentation says. What is added to that is named in the class's docstring.
 """

@@ -61,7 +61,7 @@ class RealCluster(ABC):
     this process is killed. Members are numbered from 1.
 
     Existing servers, given as ``endpoints``, are only observed. Each is asked for its role twenty
-    times a second. You can run client elections (`Contest`) on them, but you cannot inject faults.
+    times a second. You cannot inject faults into them.
 
     Attributes:
         nodes: The number of members.
@@ -98,16 +98,16 @@ class RealCluster(ABC):
         self.system: dict[str, Any] = {} if self.external else {"machine": discovery.machine()}
         if write_delay_ms is not None and not self.external:
             self.system["write_delay_ms"] = milliseconds("write_delay_ms", write_delay_ms)
-        self._running = False
-        self._stopping = threading.Event()
+        self._is_running = False
+        self._stop_event = threading.Event()
         self._pollers: list[threading.Thread] = []
         self._processes: Processes | None = None
         self._links: ProxiedLinks | None = None
         self._ports: list[int] = []
-        self._down: set[int] = set()
-        self._paused: set[int] = set()
+        self._down_members: set[int] = set()
+        self._paused_members: set[int] = set()
         self._actions: list[dict[str, Any]] = []
-        self._read: dict[int, tuple[int, list[RoleObservation]]] = {}
+        self._parsed_logs: dict[int, tuple[int, list[RoleObservation]]] = {}
         self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
 
     # --- implemented by each kind of server -------------------------------------------------------
@@ -156,10 +156,10 @@ class RealCluster(ABC):
             NotInstalledError: The server is not installed.
             ServerError: A member exits or is not ready in time. The message quotes its log.
         """
-        if self._running:
+        if self._is_running:
             raise ServerError("the cluster is already running")
-        self._running = True
-        self._read = {}
+        self._is_running = True
+        self._parsed_logs = {}
         try:
             if self.external:
                 return self._start_polling()
@@ -180,10 +180,10 @@ class RealCluster(ABC):
     def _start_polling(self) -> Self:
         """Starts one polling thread for each externally started server."""
         self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
-        self._stopping.clear()
+        self._stop_event.clear()
         for node in range(1, self.nodes + 1):
             self._wait_for_answer(node, time.monotonic() + self.start_within_s / 6)
-            self._read[node] = (0, [])
+            self._parsed_logs[node] = (0, [])
         self._pollers = [
             threading.Thread(target=self._keep_polling, args=(node,), daemon=True)
             for node in range(1, self.nodes + 1)
@@ -204,8 +204,8 @@ class RealCluster(ABC):
             time.sleep(_STATUS_POLL_S)
 
     def _keep_polling(self, node: int) -> None:
-        observations = self._read[node][1]
-        while not self._stopping.wait(_STATUS_POLL_S):
+        observations = self._parsed_logs[node][1]
+        while not self._stop_event.wait(_STATUS_POLL_S):
             role, leader, epoch = "down", 0, observations[-1].epoch if observations else 0
             with contextlib.suppress(OSError):
                 role, leader, epoch = self.status(node)
@@ -223,13 +223,13 @@ class RealCluster(ABC):
 
         The `trace` remains available.
         """
-        if not self._running:
+        if not self._is_running:
             return
         try:
             self._final_trace = self.trace
         finally:
-            self._running = False
-            self._stopping.set()
+            self._is_running = False
+            self._stop_event.set()
             for thread in self._pollers:
                 thread.join()
             if self._links is not None:
@@ -240,7 +240,7 @@ class RealCluster(ABC):
                 self._processes = None
 
     def __enter__(self) -> Self:
-        return self if self._running else self.start()
+        return self if self._is_running else self.start()
 
     def __exit__(
         self,
@@ -337,8 +337,8 @@ class RealCluster(ABC):
     def _mark_down(self, node: int, when: dict[str, int] | None = None) -> int:
         if self._links is not None:
             self._links.send({"close": node})
-        self._down.add(node)
-        self._paused.discard(node)
+        self._down_members.add(node)
+        self._paused_members.discard(node)
         self._record("crash", when, node=node)
         return node
 
@@ -346,7 +346,7 @@ class RealCluster(ABC):
         """Restarts a crashed member with its disk. Use `wait_ready` to wait until it is ready."""
         node = whole_number("node", node, 1, self.nodes)
         self._launch(node)
-        self._down.discard(node)
+        self._down_members.discard(node)
         self._record("restart", node=node)
 
     def pause(self, node: int | str = "leader") -> int:
@@ -357,14 +357,14 @@ class RealCluster(ABC):
         """
         node = self._resolve(node)
         self._record("pause", self.processes.signal(_name(node), signal.SIGSTOP), node=node)
-        self._paused.add(node)
+        self._paused_members.add(node)
         return node
 
     def resume(self, node: int) -> None:
         """Resumes a paused member."""
         node = whole_number("node", node, 1, self.nodes)
         self._record("resume", self.processes.signal(_name(node), signal.SIGCONT), node=node)
-        self._paused.discard(node)
+        self._paused_members.discard(node)
 
     def set_disk(self, node: int | str, write_delay_ms: float) -> int:
         """Sets how long a member's fsync calls take, including the calls that are already waiting.
@@ -442,15 +442,15 @@ class RealCluster(ABC):
     def _observations(self, node: int) -> list[RoleObservation]:
         """Returns the role changes in a member's log so far. Each log line is parsed only once."""
         if self.external:
-            return self._read.get(node, (0, []))[1]
-        read, observations = self._read.get(node, (0, []))
+            return self._parsed_logs.get(node, (0, []))[1]
+        read, observations = self._parsed_logs.get(node, (0, []))
         lines, read = new_lines(self.processes.log(_name(node)), read)
         for line in lines:
             for event in self._format.events(line.decode(errors="replace")):
                 before = observations[-1] if observations else RoleObservation(0, "follower", 0, 0)
                 if observation := self._observe(node, event, before):
                     observations.append(observation)
-        self._read[node] = (read, observations)
+        self._parsed_logs[node] = (read, observations)
         return observations
 
     @property
@@ -459,11 +459,11 @@ class RealCluster(ABC):
 
         If several members claim to be leader, the one with the highest epoch is returned.
         """
-        if not self._running:
+        if not self._is_running:
             raise ServerError("the cluster is not running: use it as `with ... as cluster:`")
         found: list[RealLeader] = []
         for node in range(1, self.nodes + 1):
-            if node in self._down or node in self._paused:
+            if node in self._down_members or node in self._paused_members:
                 continue
             observations = self._observations(node)
             if observations and observations[-1].role == "leader":
@@ -489,7 +489,7 @@ class RealCluster(ABC):
     @property
     def trace(self) -> ObservedTrace:
         """A trace of each member's roles and epochs over time, and of the injected faults."""
-        if not self._running:
+        if not self._is_running:
             if not hasattr(self, "_final_trace"):
                 raise ServerError("the cluster was never started")
             return self._final_trace

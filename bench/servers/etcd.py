@@ -105,15 +105,15 @@ class EtcdCluster(RealCluster):
 
     def _prepare(self) -> Sequence[dict[str, int]]:
         n = self.nodes
-        self._client, self._peer, proxies = (
+        self._client_ports, self._peer_ports, proxies = (
             self._ports[:n],
             self._ports[n : 2 * n],
             self._ports[2 * n :],
         )
-        self._advertised = proxies[:n] if self._partitions else self._peer
-        self.endpoints = [f"127.0.0.1:{port}" for port in self._client]
+        self._advertised_ports = proxies[:n] if self._partitions else self._peer_ports
+        self.endpoints = [f"127.0.0.1:{port}" for port in self._client_ports]
         return [
-            {"listen": self._advertised[i], "port": self._peer[i], "target": i + 1, "source": 0}
+            {"listen": self._advertised_ports[i], "port": self._peer_ports[i], "target": i + 1}
             for i in range(n)
         ]
 
@@ -121,7 +121,7 @@ class EtcdCluster(RealCluster):
         folder = self.processes.folder / f"data{node}"
         folder.mkdir(mode=0o700, exist_ok=True)
         url = "http://127.0.0.1:{}".format
-        members = (f"member{i + 1}={url(port)}" for i, port in enumerate(self._advertised))
+        members = (f"member{i + 1}={url(port)}" for i, port in enumerate(self._advertised_ports))
         return [
             self.server.program,
             "--name",
@@ -135,13 +135,13 @@ class EtcdCluster(RealCluster):
             "--log-level",
             "info",
             "--listen-client-urls",
-            url(self._client[node - 1]),
+            url(self._client_ports[node - 1]),
             "--advertise-client-urls",
-            url(self._client[node - 1]),
+            url(self._client_ports[node - 1]),
             "--listen-peer-urls",
-            url(self._peer[node - 1]),
+            url(self._peer_ports[node - 1]),
             "--initial-advertise-peer-urls",
-            url(self._advertised[node - 1]),
+            url(self._advertised_ports[node - 1]),
             "--initial-cluster",
             ",".join(members),
             "--initial-cluster-state",

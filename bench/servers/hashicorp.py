@@ -71,13 +71,14 @@ class HashicorpCluster(RealCluster):
 
     def _prepare(self) -> Sequence[dict[str, int]]:
         n = self.nodes
-        self._client, self._peer, proxies = (self._ports[i * n : (i + 1) * n] for i in range(3))
-        self._advertised = proxies if self._partitions else self._peer
-        self.endpoints = [f"127.0.0.1:{port}" for port in self._client]
-        self.system["addresses"] = " ".join(f"127.0.0.1:{port}" for port in self._advertised)
+        self._client_ports, self._peer_ports, proxies = (
+            self._ports[i * n : (i + 1) * n] for i in range(3)
+        )
+        self._advertised_ports = proxies if self._partitions else self._peer_ports
+        self.endpoints = [f"127.0.0.1:{port}" for port in self._client_ports]
+        self.system["addresses"] = " ".join(f"127.0.0.1:{port}" for port in self._advertised_ports)
         return [
-            {"listen": proxies[i], "port": self._peer[i], "target": i + 1, "source": 0}
-            for i in range(n)
+            {"listen": proxies[i], "port": self._peer_ports[i], "target": i + 1} for i in range(n)
         ]
 
     def _argv(self, node: int) -> Sequence[str]:
@@ -87,16 +88,18 @@ class HashicorpCluster(RealCluster):
             str(self._program),
             f"-name=member{node}",
             f"-data={folder}",
-            f"-listen=127.0.0.1:{self._peer[node - 1]}",
+            f"-listen=127.0.0.1:{self._peer_ports[node - 1]}",
             f"-clients={self.endpoints[node - 1]}",
             f"-timeout={self.election_ms}ms",
             f"-pre-vote={self.pre_vote}",
             f"-json={self.json_logs}",
-            *(f"member{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self._advertised)),
+            *(f"member{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self._advertised_ports)),
         ]
 
     def _ask(self, node: int, command: str, timeout_s: float = 2.0) -> list[str]:
-        with socket.create_connection(("127.0.0.1", self._client[node - 1]), timeout_s) as link:
+        with socket.create_connection(
+            ("127.0.0.1", self._client_ports[node - 1]), timeout_s
+        ) as link:
             link.sendall(f"{command}\n".encode())
             with link.makefile(encoding="utf-8") as lines:
                 answer = lines.readline(1000).strip()

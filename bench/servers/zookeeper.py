@@ -43,7 +43,7 @@ class ZooKeeperEnsemble(RealCluster):
         folder: The folder of ZooKeeper's jars. For the default, see
             `bench.servers.harness.discovery.zookeeper`.
         endpoints: Existing members to observe with the srvr command, as "host:port" or
-            "tls://host:port". All other arguments are then ignored. For TLS and credentials, see
+            "tls://host:port". All other arguments are then ignored. For TLS, see
             `bench.servers.harness.zookeeper_auth`.
 
     Raises:
@@ -86,11 +86,6 @@ class ZooKeeperEnsemble(RealCluster):
             "partitions": self._partitions,
         }
 
-    @property
-    def min_session_ms(self) -> int:
-        """The shortest session timeout that the servers grant, which is two ticks."""
-        return 2 * self.tick_ms
-
     def expired_ns(self, after_ns: int, before_ns: int) -> int | None:
         """Returns the time of the last session expiry logged between two times, or None.
 
@@ -118,7 +113,9 @@ class ZooKeeperEnsemble(RealCluster):
             self._ports[i * n : (i + 1) * n] for i in range(5)
         )
         self.endpoints = [f"127.0.0.1:{port}" for port in client]
-        self._quorum = {port: i % n + 1 for i, port in enumerate([*quorum, *quorum_proxy])}
+        self._member_by_quorum_port = {
+            port: i % n + 1 for i, port in enumerate([*quorum, *quorum_proxy])
+        }
         folder = self.processes.folder
         (folder / "logback.xml").write_text(_LOGBACK, encoding="utf-8")
         for node in range(1, n + 1):
@@ -145,7 +142,7 @@ class ZooKeeperEnsemble(RealCluster):
             lines = "".join(f"{key}={value}\n" for key, value in settings.items())
             (folder / f"member{node}.cfg").write_text(lines, encoding="utf-8")
         return [
-            {"listen": proxy[i], "port": real[i], "target": i + 1, "source": 0}
+            {"listen": proxy[i], "port": real[i], "target": i + 1}
             for real, proxy in ((quorum, quorum_proxy), (election, election_proxy))
             for i in range(n)
         ]
@@ -201,4 +198,6 @@ class ZooKeeperEnsemble(RealCluster):
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
             )
         port = re.search(r":([0-9]{1,5})$", event.detail)
-        return observation_of(event, before, node, self._quorum.get(int(port[1]), 0) if port else 0)
+        return observation_of(
+            event, before, node, self._member_by_quorum_port.get(int(port[1]), 0) if port else 0
+        )

@@ -6,8 +6,8 @@ import secrets
 
 import pytest
 
-from tests.client_faults import run
-from tests.client_faults.planted import BUGS
+from bench.servers.client_faults import run
+from bench.servers.client_faults.planted import BUGS
 
 
 @pytest.mark.needs("linux")

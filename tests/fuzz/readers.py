@@ -293,7 +293,11 @@ def _read_logs(data: bytes) -> bool:
     for kind in (EtcdCluster, ZooKeeperEnsemble):
         cluster = kind.__new__(kind)
         cluster.nodes, cluster.external = 3, False
-        cluster._ids, cluster._quorum, cluster._read = {"1f": 1}, {2888: 1}, {}
+        cluster._ids, cluster._member_by_quorum_port, cluster._parsed_logs = (
+            {"1f": 1},
+            {2888: 1},
+            {},
+        )
         cluster._processes = type("Processes", (), {"log": lambda self, name: log})()
         recorder = Recorder("x", 3, {})
         for seen in cluster._observations(1):

@@ -22,14 +22,13 @@ from tests.servers.helpers import (
     assert_one_leader_per_epoch,
     call_etcd,
     is_running,
-    keys_below,
     pids_of,
     process_tree,
     single_etcd,
     successor,
 )
 from tests.support import rows
-from tests.waiting import DEADLINE_S, wait_until
+from tests.waiting import wait_until
 
 
 @pytest.mark.parametrize("pre_vote", [True, False])
@@ -112,36 +111,29 @@ def test_faults_need_a_running_cluster_and_set_disk_needs_a_write_delay() -> Non
 
 CALLER = """
 import sys
-from bench.servers.contest import Contest
 from bench.servers.etcd import EtcdCluster
 with EtcdCluster(1, heartbeat_ms=20, election_ms=200) as cluster:
-    with Contest(endpoints=[sys.argv[1]], recipe="etcd", path="/killed") as contest:
-        contest.wait_leader(float(sys.argv[2]))
-        print(cluster.processes.folder, contest.processes.folder, flush=True)
-        sys.stdin.read()
+    print(cluster.processes.folder, flush=True)
+    sys.stdin.read()
 """
 
 
 def test_nothing_is_left_when_the_caller_is_killed() -> None:
-    with single_etcd() as cluster:
-        (endpoint,) = cluster.endpoints
-        with subprocess.Popen(
-            [sys.executable, "-c", CALLER, endpoint, str(DEADLINE_S)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            env={**os.environ, "PYTHONPATH": os.pathsep.join(p for p in sys.path if p)},
-            text=True,
-        ) as caller:
-            assert caller.stdout is not None
-            folders = [Path(name) for name in caller.stdout.readline().split()]
-            assert [folder.is_dir() for folder in folders] == [True, True]
-            pids = process_tree(caller.pid)[1:]
-            assert len(pids) == 2 + 1 + 3  # supervisors, member, contenders
-            wait_until(lambda: keys_below(endpoint, "/killed"), "the contenders have keys")
-            caller.kill()
-        wait_until(lambda: not any(map(is_running, pids)), "all its processes have exited")
-        wait_until(lambda: not any(folder.exists() for folder in folders), "its folders are gone")
-        wait_until(lambda: not keys_below(endpoint, "/killed"), "its keys are gone")
+    with subprocess.Popen(
+        [sys.executable, "-c", CALLER],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(p for p in sys.path if p)},
+        text=True,
+    ) as caller:
+        assert caller.stdout is not None
+        folder = Path(caller.stdout.readline().strip())
+        assert folder.is_dir()
+        pids = process_tree(caller.pid)[1:]
+        assert len(pids) == 2  # the supervisor and the member
+        caller.kill()
+    wait_until(lambda: not any(map(is_running, pids)), "all its processes have exited")
+    wait_until(lambda: not folder.exists(), "its folder is gone")
 
 
 def test_members_exit_when_their_supervisor_is_killed() -> None:

@@ -6,15 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from bench.servers.contest import Contest
 from bench.servers.etcd import EtcdCluster
 from bench.servers.harness.processes import Processes, ServerError
 from bench.servers.zookeeper import ZooKeeperEnsemble
-from electionlab.client import RefusedError
+from electionlab.client import ElectionError, RefusedError
 from tests.servers.external import PASSWORD, make_certificate, start_etcd, start_zookeeper
 from tests.servers.helpers import call_etcd, keys_below
 from tests.support import rows
-from tests.waiting import DEADLINE_S, wait_until
+from tests.waiting import wait_until
 
 USER = "root"
 
@@ -47,54 +46,38 @@ def test_etcd_is_reached_with_tls_and_a_password(
         with pytest.raises(RefusedError, match=r"denied|user name is empty"):
             keys_below(url, "/jobs")
         monkeypatch.setenv("ETCDCTL_USER", f"{USER}:wrong")
-        with Contest(endpoints=[url], recipe="etcd", contenders=1) as refused:
-            wait_until(lambda: rows(refused.trace, kind="note"), "the contender reports an error")
-        assert "authentication failed" in rows(refused.trace, kind="note")[0]["text"]
+        with pytest.raises(ElectionError, match="authentication failed"):
+            keys_below(url, "/jobs")
         monkeypatch.setenv("ETCDCTL_USER", f"{USER}:{PASSWORD}")
         with EtcdCluster(endpoints=[url]) as cluster:
             assert cluster.wait_leader().node == 1
             with pytest.raises(ServerError, match="not started here"):
                 cluster.crash("leader")
-            with Contest(cluster, contenders=2) as contest:
-                first = contest.crash(contest.wait_leader(DEADLINE_S))
-                contest.wait_leader(DEADLINE_S, other_than=first)
-            wait_until(lambda: not keys_below(url, contest.path), "its keys are gone")
-        assert "etcd 3." in cluster.trace.system["server"] == contest.trace.system["server"]
-        for trace in (cluster.trace, contest.trace, refused.trace):
-            path = tmp_path / "trace.jsonl"
-            trace.save(path)
-            text = path.read_text()
-            port = url.removeprefix("https://127.0.0.1")
-            for secret in (USER, PASSWORD, "own.key", "own.pem", port):
-                assert secret not in text
+        assert keys_below(url, "/jobs") == []
+        assert "etcd 3." in cluster.trace.system["server"]
+        cluster.trace.save(tmp_path / "trace.jsonl")
+        text = (tmp_path / "trace.jsonl").read_text()
+        for secret in (USER, PASSWORD, "own.key", "own.pem", url.removeprefix("https://127.0.0.1")):
+            assert secret not in text
         assert rows(cluster.trace, role="leader")
 
 
-@pytest.mark.parametrize("recipe", ["zookeeper", "kazoo"])
-def test_zookeeper_is_reached_with_tls_and_a_password(
-    recipe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_zookeeper_is_reached_with_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     certificate, key = both = make_certificate(tmp_path)
     with Processes() as processes:
         _, url = start_zookeeper(processes, both)
         monkeypatch.setenv("ZK_CACERT", certificate)
         monkeypatch.setenv("ZK_CERT", certificate)
         monkeypatch.setenv("ZK_KEY", key)
-        monkeypatch.setenv("ZK_AUTH", f"digest:lab:{PASSWORD}")
         ensemble = ZooKeeperEnsemble(endpoints=[url])
         wait_until(lambda: ensemble.is_ready(1), "the server has started")
         with ensemble:
             assert ensemble.wait_leader().node == 1
-            with Contest(ensemble, recipe=recipe, contenders=2, ttl_s=40) as contest:
-                first = contest.resign(contest.wait_leader(DEADLINE_S))
-                contest.wait_leader(DEADLINE_S, other_than=first)
-        for trace in (ensemble.trace, contest.trace):
-            path = tmp_path / "trace.jsonl"
-            trace.save(path)
-            text = path.read_text()
-            assert "ZooKeeper 3." in text
-            for secret in (PASSWORD, "own.key", "own.pem", url.removeprefix("tls://127.0.0.1")):
-                assert secret not in text
+        ensemble.trace.save(tmp_path / "trace.jsonl")
+        text = (tmp_path / "trace.jsonl").read_text()
+        assert "ZooKeeper 3." in text
+        for secret in ("own.key", "own.pem", url.removeprefix("tls://127.0.0.1")):
+            assert secret not in text
 
 
 def test_an_observer_sees_a_crash_and_the_next_leader() -> None:

@@ -14,7 +14,6 @@ from typer.testing import CliRunner
 
 from bench.servers.calibration.__main__ import app
 from bench.servers.calibration.run import calibrate
-from bench.servers.contest import Contest
 from bench.servers.etcd import EtcdCluster
 from bench.servers.harness import etcd_client, zookeeper_auth
 from bench.servers.harness.processes import Processes, ServerError
@@ -56,8 +55,8 @@ def test_a_missing_program_says_how_to_install_it(
         EtcdCluster,
         ZooKeeperEnsemble,
         HashicorpCluster,
-        lambda: Contest(endpoints=["localhost:1"], recipe="etcd"),
         lambda: calibrate("etcd"),
+        lambda: calibrate("etcd-lease"),
     ],
 )
 def test_real_servers_are_refused_outside_linux(
@@ -72,6 +71,7 @@ def test_real_servers_are_refused_outside_linux(
     ("arguments", "message"),
     [
         ("consul", "SYSTEM='consul'"),
+        ("etcd-lease --ttl 1500ms", "ttl_s=1.5"),
         ("etcd --tick 1s", "--tick: does not apply to etcd"),
         ("etcd --measured a.json -k 5", "--kills: does not apply to a run with"),
     ],
@@ -89,12 +89,6 @@ def test_invalid_settings_are_refused() -> None:
         EtcdCluster(0)
     with pytest.raises(ValueError, match="write_delay_ms=-1"):
         EtcdCluster(write_delay_ms=-1)
-    with pytest.raises(ValueError, match="recipe='paxos'"):
-        Contest(endpoints=["127.0.0.1:1"], recipe="paxos")
-    with pytest.raises(ValueError, match=r"ttl_s=1\.5"):
-        Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
-    with pytest.raises(ValueError, match="path='/'"):
-        Contest(endpoints=["127.0.0.1:1"], recipe="etcd", path="/").start()
     with pytest.raises(ServerError, match="election timeout is not known"):
         _ = EtcdCluster(endpoints=["127.0.0.1:2379"]).min_ttl_s
 
@@ -105,8 +99,6 @@ def test_invalid_settings_are_refused() -> None:
 def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
     with pytest.raises(ValueError, match="endpoints="):
         EtcdCluster(endpoints=endpoints)
-    with pytest.raises(ValueError, match="endpoints="):
-        Contest(endpoints=endpoints, recipe="etcd")
 
 
 def test_an_endpoint_that_does_not_answer_is_reported() -> None:
@@ -136,17 +128,9 @@ def test_certificates_from_the_environment_are_used_only_with_tls(
         assert module.arguments([f"{scheme}host:1"])["ca_file"] == "ca.pem"
 
 
-def test_a_password_may_contain_colons_and_is_not_repeated_in_an_error(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_a_password_may_contain_colons(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ETCDCTL_USER", "name:se:cret")
-    monkeypatch.setenv("ZK_AUTH", "digest:name:se:cret")
-    for module in (etcd_client, zookeeper_auth):
-        assert module.arguments(["host:1"]) == {"user": "name", "password": "se:cret"}
-    monkeypatch.setenv("ZK_AUTH", "name:secret")
-    with pytest.raises(ValueError, match="ZK_AUTH") as error:
-        zookeeper_auth.arguments(["host:1"])
-    assert "secret" not in str(error.value)
+    assert etcd_client.arguments(["host:1"]) == {"user": "name", "password": "se:cret"}
 
 
 def test_a_zookeeper_member_is_called_back_through_its_proxy() -> None:

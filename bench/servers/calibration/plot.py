@@ -46,7 +46,7 @@ def plot_calibration(
     style.write_title(
         ax,
         f"Median downtime: {real} ms measured, {simulated} ms simulated",
-        f"{result.name}, leader {fault}; {_chance(result)}",
+        f"{result.name}, leader {fault}; {_describe_limit(result)}",
     )
     return ax
 
@@ -90,10 +90,10 @@ def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | No
     longest = max(float(result.measured.since_renewal_ms.max()), rule.high_ms)
     ax.set_xlim(rule.low_ms - 0.2 * span, min(longest, rule.high_ms + 2 * span) + 0.2 * span)
     verdict = "match" if result.formula_distance <= result.limit else "deviate from"
-    caption = f"{result.name}: {rule.text}; {_chance(result)}"
+    caption = f"{result.name}: {rule.text}; {_describe_limit(result)}"
     style.write_title(ax, f"The measured times {verdict} the formula", caption)
     return ax
 
 
-def _chance(result: Calibration) -> str:
+def _describe_limit(result: Calibration) -> str:
     return f"chance explains a KS distance up to {result.limit:.3f} (95 %)"

@@ -6,18 +6,23 @@ comparison also includes a naive model, which is what you would expect from the 
 
 from __future__ import annotations
 
+import asyncio
 import os
 import random
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bench.servers.calibration.result import Calibration, Formula, Measured
+from bench.servers.client_faults import scenarios, servers
+from bench.servers.client_faults.harness import GaveUpError, Run, Trial
 from bench.servers.cluster import RealCluster
-from bench.servers.contest import Contest
 from bench.servers.etcd import EtcdCluster
+from bench.servers.harness import discovery
+from bench.servers.harness.processes import ServerError
 from bench.servers.zookeeper import ZooKeeperEnsemble
 from electionlab._util.progress import counted
 from electionlab._util.validation import no_such, whole_number
@@ -30,17 +35,25 @@ from electionlab.sweeps.failover import simulate_failovers
 TRIALS = 20_000
 #: The interval at which etcd checks for expired leases, in ms.
 LEASE_CHECK_MS = 500.0
+#: Receives the two numbers that one failover yields.
+AddRow = Callable[[float, float], None]
 
 
 # --- real -----------------------------------------------------------------------------------------
 
 
 def _fail_leaders(
-    cluster: RealCluster, kills: int, settle_ms: float, spread_ms: float, seed: int, fault: str
-) -> Iterator[tuple[float, int]]:
+    cluster: RealCluster,
+    kills: int,
+    settle_ms: float,
+    spread_ms: float,
+    seed: int,
+    fault: str,
+    add_row: AddRow,
+) -> None:
     """Crashes or pauses the current leader ``kills`` times, and revives it after each failover.
 
-    Yields the downtime in ms, and by how much the failover raised the epoch.
+    Each row has the downtime in ms, and by how much the failover raised the epoch.
     """
     moments = random.Random(seed)
     for _ in range(kills):
@@ -52,62 +65,81 @@ def _fail_leaders(
         after = cluster.wait_leader(120_000, after_epoch=before.epoch)
         took = cluster.trace.downtimes_ms
         if len(took) > began:
-            yield took[-1], after.epoch - before.epoch
+            add_row(took[-1], after.epoch - before.epoch)
         (cluster.restart if fault == "crash" else cluster.resume)(before.node)
         cluster.wait_ready([before.node])
 
 
 def _kill_contenders(
-    contest: Contest,
+    server: servers.Etcd | servers.ZooKeeper,
+    add_row: AddRow,
+    *,
+    contenders: int,
     kills: int,
-    settle_ms: float,
-    spread_ms: float,
+    ttl_s: float,
+    granted_s: float,
+    settle_s: float,
+    tick_s: float,
     seed: int,
-    ended: Callable[[int, int], int | None],
-) -> Iterator[tuple[float, float]]:
-    """Repeatedly kills the client process that holds leadership, and times each takeover.
+) -> None:
+    """Holds ``kills`` elections among client processes, and kills the first leader of each.
 
-    The server expires leases and sessions only at periodic ticks. A new leader therefore starts at
-    a tick, and its first renewals are in phase with the ticks. This function waits a random time
-    before each kill and restart, so that this phase does not bias the results.
+    The server expires leases and sessions only every ``tick_s``, so each election ends at such a
+    tick. The next one starts after a random wait, so that its renewals are not in phase with them.
 
-    Yields:
-        The times from the kill to the next leader and from the last renewal to the expiry, in ms.
-        `ended` returns the last expiry between two moments on the monotonic clock, because the
-        client's session for reading may expire earlier. If it returns None, the start of the next
-        leader is used.
+    Each row has the times from the kill to the next leader and from the last renewal to the expiry,
+    in ms. etcd does not log an expiry, so there the second time ends with the next leader too.
+
+    Raises:
+        ServerError: An election got no leader in time.
     """
-    moments = random.Random(seed)
-    for _ in range(kills):
-        leader = contest.wait_leader()
-        contest.wait_ready()
-        time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
-        # Look up the leader again, because on a busy machine it may have changed during the sleep.
-        leader = contest.wait_leader()
-        began = len(contest.crash_takeovers)
-        contest.crash(leader)
-        contest.wait_leader(120, other_than=leader)
-        found = contest.crash_takeovers
-        if len(found) > began:
-            last = found[-1]
-            end_ns = ended(last.crashed_ns, last.led_ns) or last.led_ns
-            yield (last.led_ns - last.crashed_ns) / 1e6, (end_ns - last.renewed_ns) / 1e6
-        time.sleep(moments.uniform(0, spread_ms / 4) / 1e3)
-        contest.restart(leader)
+
+    async def kill_the_leader(trial: Trial) -> None:
+        await asyncio.sleep(trial.random.uniform(0, tick_s))
+        await scenarios.queue_up(trial, contenders)
+        await asyncio.sleep(settle_s + trial.random.uniform(0, granted_s))
+        leader = await trial.elected()
+        key = leader.key
+        if key is None:
+            raise GaveUpError("the leader lost its key before the kill")
+        killed_s = time.monotonic()
+        await leader.kill()
+        elected = await trial.until(
+            lambda: [e["t"] for e in trial.events if e["kind"] == "elected" and e["t"] > killed_s],
+            "another contender leads",
+            extra_s=granted_s + tick_s,
+        )
+        expired_s = elected_s = elected[0]
+        if isinstance(server, servers.ZooKeeper):
+            logged_ns = server.expired_ns(round(killed_s * 1e9), round(elected_s * 1e9))
+            expired_s = logged_ns / 1e9 if logged_ns else elected_s
+        renewed_s = leader.proxy.renewed_s[key["lease"]]
+        add_row(1e3 * (elected_s - killed_s), 1e3 * (expired_s - renewed_s))
+
+    async def play_all() -> None:
+        async with Run(server, seed, login=False) as run:
+            for _ in range(kills):
+                trial = await run.play(kill_the_leader, "/calibration", ttl_s, writes=False)
+                if trial.gave_up:
+                    raise ServerError(f"election {trial.number + 1} failed: {trial.gave_up}")
+
+    asyncio.run(play_all())
 
 
-def _collect(found: Iterator[tuple[float, Any]], kills: int, progress: bool | None) -> list[Any]:
-    """Collects the measurements as one list per quantity.
+def _collect(measure: Callable[[AddRow], None], kills: int, progress: bool | None) -> list[Any]:
+    """Runs a measurement, and returns its rows as one list per quantity.
 
-    After Ctrl-C, the function returns the measurements so far, provided that there are at least
-    two.
+    After Ctrl-C, the function returns the rows so far, provided that there are at least two.
     """
-    rows: list[tuple[float, Any]] = []
+    rows: list[tuple[float, float]] = []
     with counted(progress, "kill") as report:
+
+        def add_row(downtime_ms: float, other: float) -> None:
+            rows.append((downtime_ms, other))
+            report(len(rows), kills)
+
         try:
-            for row in found:
-                rows.append(row)
-                report(len(rows), kills)
+            measure(add_row)
         except KeyboardInterrupt:
             if len(rows) < 2:
                 raise
@@ -143,7 +175,7 @@ def measure_etcd(
     )
     settle, spread = 3.0 * election_ms, 2.0 * heartbeat_ms
     with cluster:
-        failovers = _fail_leaders(cluster, kills, settle, spread, seed, "crash")
+        failovers = partial(_fail_leaders, cluster, kills, settle, spread, seed, "crash")
         real, rises = _collect(failovers, kills, progress)
     about = cluster.system | {"nodes": nodes}
     return Measured("etcd", "crash", about, np.array(real), tuple(rises))
@@ -204,7 +236,9 @@ def measure_zookeeper(
         raise ValueError(f"fault={fault!r}: must be 'pause' or 'crash'")
     cluster = ZooKeeperEnsemble(nodes, tick_ms=tick_ms, sync_limit=sync_limit, partitions=False)
     with cluster:
-        failovers = _fail_leaders(cluster, kills, 10.0 * tick_ms, 2.0 * tick_ms, seed, fault)
+        failovers = partial(
+            _fail_leaders, cluster, kills, 10.0 * tick_ms, 2.0 * tick_ms, seed, fault
+        )
         real, rises = _collect(failovers, kills, progress)
     about = cluster.system | {"nodes": nodes}
     return Measured("zookeeper", fault, about, np.array(real), tuple(rises))
@@ -251,14 +285,21 @@ def measure_etcd_lease(
     """
     kills = whole_number("kills", kills, 2, 100_000)
     ttl_s = whole_number("ttl_s", int(ttl_s) if ttl_s == int(ttl_s) else ttl_s, 1, 3600)
-    cluster = EtcdCluster(
-        1, heartbeat_ms=max(1, election_ms // 10), election_ms=election_ms, partitions=False
-    )
+    contenders = whole_number("contenders", contenders, 2, 20)
+    cluster = servers.Etcd(1, heartbeat_ms=max(1, election_ms // 10), election_ms=election_ms)
     granted = max(ttl_s, cluster.min_ttl_s)
-    contest = Contest(cluster, contenders=contenders, ttl_s=ttl_s, work_ms=250)
-    with cluster, contest:
-        takeovers = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda *_: None)
-        real, since = _collect(takeovers, kills, progress)
+    takeovers = partial(
+        _kill_contenders,
+        cluster,
+        contenders=contenders,
+        kills=kills,
+        ttl_s=ttl_s,
+        granted_s=granted,
+        settle_s=0,
+        tick_s=LEASE_CHECK_MS / 1e3,
+        seed=seed,
+    )
+    real, since = _collect(takeovers, kills, progress)
     about = cluster.system | {"contenders": contenders, "ttl_s": ttl_s, "granted_s": granted}
     return Measured("etcd-lease", "crash", about, np.array(real), (), np.array(since))
 
@@ -308,13 +349,22 @@ def measure_zk_session(
     kills = whole_number("kills", kills, 2, 100_000)
     tick_ms = whole_number("tick_ms", tick_ms, 10, 60_000)
     session_ms = whole_number("session_ms", session_ms, 2 * tick_ms, 20 * tick_ms)
-    cluster = ZooKeeperEnsemble(1, tick_ms=tick_ms, partitions=False)
-    contest = Contest(cluster, contenders=contenders, ttl_s=session_ms / 1e3, work_ms=250)
-    with cluster, contest:
-        takeovers = _kill_contenders(
-            contest, kills, 1.5 * session_ms, float(session_ms), seed, cluster.expired_ns
-        )
-        real, since = _collect(takeovers, kills, progress)
+    contenders = whole_number("contenders", contenders, 2, 20)
+    cluster = servers.ZooKeeper(1, tick_ms=tick_ms)
+    discovery.require_kazoo()
+    session_s = session_ms / 1e3
+    takeovers = partial(
+        _kill_contenders,
+        cluster,
+        contenders=contenders,
+        kills=kills,
+        ttl_s=session_s,
+        granted_s=session_s,
+        settle_s=1.5 * session_s,
+        tick_s=tick_ms / 1e3,
+        seed=seed,
+    )
+    real, since = _collect(takeovers, kills, progress)
     about = cluster.system | {"contenders": contenders, "session_ms": session_ms}
     return Measured("zk-session", "crash", about, np.array(real), (), np.array(since))
 

@@ -13,7 +13,6 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.servers.harness import etcd_client, zookeeper_auth
 from bench.servers.harness.install import zookeeper_folder
 from electionlab._util import system
 from electionlab.tools.test_raft.golang import NotInstalledError
@@ -174,12 +173,3 @@ def require_kazoo() -> None:
     """
     if importlib.util.find_spec("kazoo") is None:
         raise NotInstalledError('kazoo is not installed: pip install "electionlab[real]"')
-
-
-def credentials() -> dict[str, str]:
-    """Returns the environment variables that hold TLS settings and credentials.
-
-    Their values are never written to a trace.
-    """
-    names = (*etcd_client.NAMES, *zookeeper_auth.NAMES)
-    return {name: os.environ[name] for name in names if name in os.environ}

@@ -15,15 +15,18 @@ from typing import Any
 from electionlab.client._gateway import Gateway
 from electionlab.client._settings import make_settings
 
-_FILES = {"ca_file": "ETCDCTL_CACERT", "cert_file": "ETCDCTL_CERT", "key_file": "ETCDCTL_KEY"}
-NAMES = (*_FILES.values(), "ETCDCTL_USER")
+_FILE_VARIABLES = {
+    "ca_file": "ETCDCTL_CACERT",
+    "cert_file": "ETCDCTL_CERT",
+    "key_file": "ETCDCTL_KEY",
+}
 
 
 def arguments(endpoints: Sequence[str]) -> dict[str, Any]:
-    """The arguments of `EtcdElection` for TLS and for the login to these servers."""
+    """The settings for TLS and for the login to these servers."""
     found = {}
     if any(endpoint.startswith("https://") for endpoint in endpoints):
-        found = {argument: os.environ.get(name) for argument, name in _FILES.items()}
+        found = {argument: os.environ.get(name) for argument, name in _FILE_VARIABLES.items()}
     user, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
     return found | ({"user": user, "password": password} if user else {})
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _SUPERVISOR = Path(__file__).with_name("supervisor.py")
 #: Child processes inherit only these environment variables. The user's HTTP proxy settings,
 #: credentials and Java options therefore cannot affect the children.
-_INHERITED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
+_INHERITED_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
 
 
 class ServerError(RuntimeError):
@@ -86,7 +86,7 @@ class Processes:
         Raises:
             ServerError: It cannot be started, or runs already.
         """
-        inherited = {key: os.environ[key] for key in _INHERITED if key in os.environ}
+        inherited = {key: os.environ[key] for key in _INHERITED_VARIABLES if key in os.environ}
         answer = self._ask(
             "start",
             name=name,

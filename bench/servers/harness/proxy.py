@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-_CHUNK = 1 << 16
+_CHUNK_BYTES = 1 << 16
 #: Matches the first message that a ZooKeeper member sends on an election connection. That message
 #: holds a version, an id, a length and the sender's "host:port". The regex group captures the port.
 _CALL_BACK = re.compile(rb"\xff{6}\0[\0\1].{12}[\w.]+:(\d{5})", re.DOTALL)
@@ -40,7 +40,7 @@ def _inode(port: int, to_port: int) -> str:
         request = struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
         request += struct.pack("!HH16s16s4xq", port, to_port, host, host, -1)
         kernel.send(struct.pack("=IHH8x", 16 + len(request), _SOCK_DIAG_BY_FAMILY, 1) + request)
-        kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(_CHUNK).ljust(88))
+        kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(_CHUNK_BYTES).ljust(88))
         if kind == _SOCK_DIAG_BY_FAMILY:
             return str(inode)
     ends = rf"0100007F:{port:04X} \w+:{to_port:04X}(?: +\S+){{6}} +([1-9]\d*)"
@@ -105,13 +105,12 @@ class Proxy:
     async def serve(self, ends: dict[str, Any]) -> None:
         """Listens on the port ``ends["listen"]`` and forwards connections to ``ends["port"]``.
 
-        ``ends["source"]`` may name the member that connects. If it does not, the proxy looks up
-        which process opened each connection.
+        The proxy looks up which process opened each connection.
         """
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             port = writer.get_extra_info("peername")[1]
-            source = ends.get("source") or self.find_source(port, ends["listen"])
+            source = self.find_source(port, ends["listen"])
             link = Connection(source, ends["target"])
             link.writers.append(writer)
             self.connections.add(link)
@@ -165,7 +164,7 @@ class Proxy:
         receiver: int,
     ) -> None:
         """Forwards data in one direction until the sender closes, and then forwards the EOF."""
-        while data := await reader.read(_CHUNK):
+        while data := await reader.read(_CHUNK_BYTES):
             if self.jitter_s:
                 await asyncio.sleep(random.uniform(0, self.jitter_s))
             await self.wait(link, sender, receiver)

@@ -23,8 +23,7 @@ class ProxiedLinks:
     Args:
         processes: Starts and stops the proxy.
         listen: One entry per link, with the keys "listen" (the proxy's port), "port" (the port to
-            forward to), "target" (the node at that port) and "source" (the node that connects, or 0
-            to identify it by its process id).
+            forward to) and "target" (the node at that port).
     """
 
     def __init__(self, processes: Processes, listen: Sequence[Mapping[str, int]]) -> None:

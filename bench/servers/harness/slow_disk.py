@@ -25,7 +25,7 @@ from pathlib import Path
 
 #: For each CPU architecture, the kernel's AUDIT_ARCH constant and the system call numbers of
 #: seccomp, fsync and fdatasync.
-_CALLS = {"x86_64": (0xC000003E, 317, 74, 75), "aarch64": (0xC00000B7, 277, 82, 83)}
+_SYSCALL_NUMBERS = {"x86_64": (0xC000003E, 317, 74, 75), "aarch64": (0xC00000B7, 277, 82, 83)}
 _PR_SET_NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
 _LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
@@ -54,9 +54,9 @@ def _intercept_syncs() -> int:
     Returns the file descriptor on which the kernel reports the intercepted calls.
     """
     system = os.uname()
-    if system.sysname != "Linux" or system.machine not in _CALLS:
-        sys.exit(f"write_delay_ms needs Linux on {' or '.join(_CALLS)}")
-    architecture, seccomp, fsync, fdatasync = _CALLS[system.machine]
+    if system.sysname != "Linux" or system.machine not in _SYSCALL_NUMBERS:
+        sys.exit(f"write_delay_ms needs Linux on {' or '.join(_SYSCALL_NUMBERS)}")
+    architecture, seccomp, fsync, fdatasync = _SYSCALL_NUMBERS[system.machine]
     # This BPF program intercepts fsync and fdatasync, and allows all other system calls. Each
     # instruction is (operation, skip_if_true, skip_if_false, operand). The two skip values say how
     # many instructions to skip.

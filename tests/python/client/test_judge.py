@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.client_faults import judge as module
-from tests.client_faults.judge import judge
+from bench.servers.client_faults import judge as module
+from bench.servers.client_faults.judge import judge
 
 
 def history() -> dict[str, dict]:

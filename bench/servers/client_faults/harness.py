@@ -19,9 +19,9 @@ from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
-from tests.client_faults import servers
-from tests.client_faults.judge import AT_ONCE_S, LONG_TTL_S, MARGIN_S
-from tests.client_faults.proxy import Proxy
+from bench.servers.client_faults import servers
+from bench.servers.client_faults.judge import AT_ONCE_S, LONG_TTL_S, MARGIN_S
+from bench.servers.client_faults.proxy import Proxy
 
 T = TypeVar("T")
 SYSTEMS = {"etcd": servers.Etcd, "zookeeper": servers.ZooKeeper}
@@ -35,21 +35,28 @@ class GaveUpError(Exception):
 
 
 class Run:
-    """Three servers of one system, as an asynchronous context manager.
+    """Starts and stops servers, as an asynchronous context manager.
+
+    Args:
+        cluster: The servers, which have not started yet.
+        seed: Decides the scenarios' random choices.
+        login: Whether contenders need a password.
 
     Attributes:
         events: Stalls and faults of the servers, which concern all elections.
     """
 
-    def __init__(self, system: str, seed: int, login: bool = True) -> None:
-        self.system, self.seed, self.login = system, seed, login
-        self.servers = SYSTEMS[system]()
+    def __init__(
+        self, cluster: servers.Etcd | servers.ZooKeeper, seed: int, login: bool = True
+    ) -> None:
+        self.servers, self.seed, self.login = cluster, seed, login
+        self.system = cluster.protocol
         self.events: list[dict] = []
         self.trials: list[Trial] = []
         self.stalled_s = 0.0
         self.numbers = itertools.count(1)
         self.idle: list[Process] = []
-        self._starting = asyncio.Semaphore(2)
+        self._start_slots = asyncio.Semaphore(2)
 
     async def __aenter__(self) -> Run:
         self.servers.start()
@@ -58,11 +65,11 @@ class Run:
         except BaseException:
             self.servers.stop()
             raise
-        self._watching = asyncio.create_task(self._record_stalls())
+        self._stall_watcher = asyncio.create_task(self._record_stalls())
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self._watching.cancel()
+        self._stall_watcher.cancel()
         try:
             for process in self.idle:
                 await process.kill()
@@ -84,14 +91,14 @@ class Run:
 
     async def process(self) -> Process:
         """A process for a contender. They are used again, because starting Python is expensive."""
-        async with self._starting:
+        async with self._start_slots:
             return self.idle.pop() if self.idle else await Process().start(self)
 
     async def play(
         self,
         scenario: Callable[[Trial], Awaitable[None]],
         path: str,
-        ttl_s: int = TTL_S,
+        ttl_s: float = TTL_S,
         **options: object,
     ) -> Trial:
         """Plays a scenario in the election ``path``. See `Trial` for the options."""
@@ -123,19 +130,19 @@ class Process:
         address = str(self._processes.folder / f"{self._name}.socket")
         connected = asyncio.get_running_loop().create_future()
         listener = await asyncio.start_unix_server(lambda *e: connected.set_result(e), address)
-        path = [str(Path(__file__).parents[2]), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
+        path = [str(Path(__file__).parents[3]), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
         env = {"PYTHONPATH": os.pathsep.join(os.path.abspath(each) for each in path if each)}
-        argv = [sys.executable, "-m", "tests.client_faults.contender", address]
+        argv = [sys.executable, "-m", "bench.servers.client_faults.contender", address]
         self._pid = await asyncio.to_thread(self._processes.start, self._name, argv, env=env)
         try:
             reader, self._writer = await asyncio.wait_for(connected, 120)
         finally:
             listener.close()
         self.listener: Callable[[dict], None] = lambda event: None
-        self._reading = asyncio.create_task(self._read(reader))
+        self._reader_task = asyncio.create_task(self._read_events(reader))
         return self
 
-    async def _read(self, reader: asyncio.StreamReader) -> None:
+    async def _read_events(self, reader: asyncio.StreamReader) -> None:
         with contextlib.suppress(ConnectionError):
             async for line in reader:
                 self.listener(json.loads(line))
@@ -148,7 +155,7 @@ class Process:
 
     async def kill(self) -> None:
         self.signal(signal.SIGKILL)
-        await self._reading
+        await self._reader_task
         self._writer.close()
 
 
@@ -162,20 +169,20 @@ class Contender:
 
     def __init__(self, trial: Trial, name: str, process: Process) -> None:
         self.trial, self.name, self.process = trial, name, process
-        self.proxy = Proxy(trial.run.system, self._granted)
+        self.proxy = Proxy(trial.run.system, self._record_grant)
         # It looks like a contender's key. No rival writes to it, so that nothing but the guard can
         # make a late write fail.
         self.data_key = f"{trial.path}/{name[0] * 32}"
         self.token: int | None = None
         self.gone = self.killed = False
         self.pending: dict[int, asyncio.Future] = {}
-        process.listener = self._heard
+        process.listener = self._take_event
 
-    def _granted(self, lease: int, password: bytes) -> None:
+    def _record_grant(self, lease: int, password: bytes) -> None:
         self.trial.run.servers.leases[lease] = password
         self.trial.record("granted", who=self.name, lease=lease)
 
-    def _heard(self, event: dict) -> None:
+    def _take_event(self, event: dict) -> None:
         self.trial.record(**event, who=self.name)
         if event["kind"] in ("elected", "lost"):
             self.token = event["token"] if event["kind"] == "elected" else None
@@ -226,7 +233,7 @@ class Trial:
         self,
         run: Run,
         path: str,
-        ttl_s: int,
+        ttl_s: float,
         client: str | None = None,
         bug: str | None = None,
         writes: bool = True,
@@ -240,7 +247,7 @@ class Trial:
         self.contenders: list[Contender] = []
         self.events: list[dict] = []
         self.gave_up = ""
-        self._first = len(run.servers.events)
+        self._first_server_event = len(run.servers.events)
         self.record("begin", ttl_s=ttl_s, path=path)
 
     def record(self, kind: str, **event: object) -> None:
@@ -268,7 +275,7 @@ class Trial:
             client=self.client,
             bug=self.bug,
             data_key=contender.data_key,
-            endpoints=self.random.sample(endpoints, 3),
+            endpoints=self.random.sample(endpoints, len(endpoints)),
             path=self.path,
             name=contender.name,
             ttl_s=self.ttl_s,
@@ -278,10 +285,10 @@ class Trial:
             contender.start("keep_writing")
         return contender
 
-    async def until(self, condition: Callable[[], T], what: str) -> T:
-        """Waits for a condition, and for longer than the judge would."""
+    async def until(self, condition: Callable[[], T], what: str, extra_s: float = 0) -> T:
+        """Waits for a condition, for ``extra_s`` and then for longer than the judge would."""
         patience_s = AT_ONCE_S if self.ttl_s >= LONG_TTL_S else self.ttl_s + MARGIN_S
-        deadline = self.run.clock_s() + patience_s + 2
+        deadline = self.run.clock_s() + extra_s + patience_s + 2
         while not (result := condition()):
             if self.run.clock_s() > deadline:
                 raise GaveUpError(f"waited in vain until {what}")
@@ -329,7 +336,7 @@ class Trial:
         leases = {event["lease"] for event in self.events if event["kind"] == "granted"}
         begin, end = self.events[0]["t"], min(self.finished_s + 30, time.monotonic())
         history = [*self.events, {"t": end, "kind": "end"}]
-        for event in itertools.islice(self.run.servers.events, self._first, None):
+        for event in itertools.islice(self.run.servers.events, self._first_server_event, None):
             if event["t"] > end + 30:
                 break
             writer = event.get("value", "").partition(" ")[0]

@@ -9,11 +9,12 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 
-from tests.client_faults.harness import TTL_S, Contender, GaveUpError, Run, Trial
-from tests.client_faults.judge import LONG_TTL_S
-from tests.client_faults.proxy import Trap
-from tests.client_faults.servers import MEMBERS
+from bench.servers.client_faults.harness import TTL_S, Contender, GaveUpError, Run, Trial
+from bench.servers.client_faults.judge import LONG_TTL_S
+from bench.servers.client_faults.proxy import Trap
 
+#: The scenarios that hit the servers need three of them.
+MEMBERS = (1, 2, 3)
 #: How long a cut, a delay or a pause lasts, in TTLs.
 LENGTHS = (0.2, 0.5, 0.8, 1.1, 1.5, 2.5)
 #: The TTL while the servers are hit. It is the shortest that etcd grants by default.
@@ -163,7 +164,7 @@ async def lose_resignation(trial: Trial) -> None:
 # --- An outsider ----------------------------------------------------------------------------------
 
 
-async def _remove(trial: Trial, victim: Contender, how: str, name: str) -> dict:
+async def _remove_key(trial: Trial, victim: Contender, how: str, name: str) -> dict:
     key = await trial.until(lambda: victim.key, "it has a key")
     remove = getattr(trial.run.servers, how)
     with trial.fault(name, victim, "removal", token=key["revision"]) as fault:
@@ -182,7 +183,7 @@ async def remove(trial: Trial, how: str, role: str) -> None:
     name = f"{how} a {role}'s {'key' if how == 'delete' else 'lease'}"
     async for leader, *waiters in rounds(trial):
         victim = leader if role == "leader" else trial.random.choice(waiters)
-        await _remove(trial, victim, how, name)
+        await _remove_key(trial, victim, how, name)
 
 
 async def compact(trial: Trial, how: str) -> None:
@@ -225,7 +226,9 @@ async def late_write(trial: Trial) -> None:
             if trial.random.random() < 0.5:
                 leader.start("resign")
             else:
-                (await _remove(trial, leader, "delete", ""))["hit"] = False  # a part of this fault
+                (await _remove_key(trial, leader, "delete", ""))["hit"] = (
+                    False  # a part of this fault
+                )
             await trial.until(lambda w=waiters: any(c.token for c in w), "another leads")
             await trial.until(lambda c=leader: c.key, "the writer waits again")
             trap.release.set()
@@ -295,7 +298,7 @@ LOCAL = [
 # --- The servers ----------------------------------------------------------------------------------
 
 
-async def _serving(run: Run, members: list[int], count: int) -> float:
+async def _wait_for_majority(run: Run, members: list[int], count: int) -> float:
     """Waits until ``count`` of these members are part of a working majority. Returns the time."""
     deadline = run.clock_s() + 120
     while run.clock_s() < deadline:
@@ -316,7 +319,7 @@ async def stop_all(run: Run, _member: int, fault: dict, ttls: float, how: str) -
         await asyncio.to_thread(
             run.servers.resume if how == "pause" else run.servers.restart, member
         )
-    fault["until"] = await _serving(run, list(MEMBERS), 2)
+    fault["until"] = await _wait_for_majority(run, list(MEMBERS), 2)
 
 
 async def lose_one(run: Run, member: int, fault: dict, how: str) -> None:
@@ -326,7 +329,7 @@ async def lose_one(run: Run, member: int, fault: dict, how: str) -> None:
         await asyncio.to_thread(run.servers.crash, member)
     else:
         await asyncio.to_thread(run.servers.partition, [member])
-    fault["until"] = await _serving(run, [each for each in MEMBERS if each != member], 2)
+    fault["until"] = await _wait_for_majority(run, [each for each in MEMBERS if each != member], 2)
     await asyncio.sleep(3 * SHORT_TTL_S)
     if how == "crash":
         await asyncio.to_thread(run.servers.restart, member)
@@ -364,5 +367,5 @@ async def hit_servers(
     finally:
         over.set()
         await trials
-    await _serving(run, list(MEMBERS), 3)
+    await _wait_for_majority(run, list(MEMBERS), 3)
     return trials.result()

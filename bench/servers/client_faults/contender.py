@@ -49,7 +49,7 @@ class Service:
 
     def open(self, client: str, bug: str | None, data_key: str, **arguments: object) -> None:
         if bug:
-            importlib.import_module("tests.client_faults.planted").BUGS[bug].plant()
+            importlib.import_module("bench.servers.client_faults.planted").BUGS[bug].plant()
         module, name = client.split(":")
         self.name, self.data_key, self.leadership = arguments["name"], data_key, None
         self.closing = threading.Event()

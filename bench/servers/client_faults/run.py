@@ -1,9 +1,9 @@
 """Injects faults into elections on real servers, and prints what the judge says, as Markdown.
 
-    python -m tests.client_faults.run [etcd] [zookeeper] [--faults 1000] [--seed N]
+    python -m bench.servers.client_faults.run [etcd] [zookeeper] [--faults 1000] [--seed N]
 
-This is the long run. The short one is test_faults.py. The seed repeats the choices, but not the
-timing. The history of each trial that broke a promise is saved in build/client_faults.
+This is the long run, and tests/client_faults has the short one. The seed repeats the choices, but
+not the timing. The history of each trial that broke a promise is saved in build/client_faults.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from tests.client_faults import scenarios
-from tests.client_faults.harness import SYSTEMS, TTL_S, Run, Trial
-from tests.client_faults.judge import AT_ONCE_S, LONG_TTL_S, PROMISES, Verdict, judge
-from tests.client_faults.planted import BUGS
-from tests.client_faults.proxy import WATCH_EVENT
+from bench.servers.client_faults import scenarios
+from bench.servers.client_faults.harness import SYSTEMS, TTL_S, Run, Trial
+from bench.servers.client_faults.judge import AT_ONCE_S, LONG_TTL_S, PROMISES, Verdict, judge
+from bench.servers.client_faults.planted import BUGS
+from bench.servers.client_faults.proxy import WATCH_EVENT
 
 #: A scenario, and its TTL.
 Job = tuple[Callable, int]
-SAVED = Path(__file__).parents[2] / "build" / "client_faults"
+SAVED = Path(__file__).parents[3] / "build" / "client_faults"
 #: Some trials of the long run have this TTL, to show any margin that grows with the TTL.
 MIDDLE_TTL_S = 10
 
@@ -123,11 +123,13 @@ async def plant(run: Run) -> None:
     await asyncio.gather(*(play(name) for name in BUGS if run.system in BUGS[name].systems))
 
 
-def _stop(ttls: float, how: str) -> Callable:
+def _stop_all_servers(ttls: float, how: str) -> Callable:
     return partial(scenarios.stop_all, ttls=ttls, how=how)
 
 
-_ISOLATE, _CRASH = (partial(scenarios.lose_one, how=how) for how in ("isolate", "crash"))
+_ISOLATE_SERVER, _CRASH_SERVER = (
+    partial(scenarios.lose_one, how=how) for how in ("isolate", "crash")
+)
 
 
 async def short(run: Run) -> list[tuple[str, int]]:
@@ -144,7 +146,7 @@ async def short(run: Run) -> list[tuple[str, int]]:
 
     await run.play(scenarios.no_fault, "/warm")  # the first requests to a JVM are slow
     requests, _ = await asyncio.gather(faults(), plant(run))
-    for strike in (_stop(3, "crash"), _ISOLATE):
+    for strike in (_stop_all_servers(3, "crash"), _ISOLATE_SERVER):
         await scenarios.hit_servers(run, paths(3), strike)
     return requests
 
@@ -152,8 +154,12 @@ async def short(run: Run) -> list[tuple[str, int]]:
 async def long(run: Run, faults: int, lanes: int) -> list[tuple[str, int]]:
     await run.play(scenarios.no_fault, "/warm")
     requests = await discover(run)
-    strikes = [_stop(ttls, how) for ttls in (0.5, 3) for how in ("pause", "crash")] * 2
-    strikes += [_ISOLATE] * 5 + [_CRASH] * 3 + [_stop(30, h) for h in ("crash", "pause", "crash")]
+    strikes = [_stop_all_servers(ttls, how) for ttls in (0.5, 3) for how in ("pause", "crash")] * 2
+    strikes += (
+        [_ISOLATE_SERVER] * 5
+        + [_CRASH_SERVER] * 3
+        + [_stop_all_servers(30, h) for h in ("crash", "pause", "crash")]
+    )
 
     def jobs() -> Iterator[Job]:
         yield from losses(requests, lambda: ["silence", "reset"])
@@ -178,20 +184,20 @@ def execute(system: str, seed: int, plan: Callable) -> Report:
     """Starts the servers, follows a plan such as `short`, and asks the judge."""
 
     async def main() -> Report:
-        async with Run(system, seed) as run:
+        async with Run(SYSTEMS[system](), seed) as run:
             requests = await plan(run)
             await run.settle()
             report = Report(run.servers.system["server"], lost={each: set() for each in requests})
         report.injected.update(fault["name"] for fault in hits(run.events))
         report.stalls_s = [e["until"] - e["t"] for e in run.events if e["kind"] == "stall"]
         for trial in run.trials:
-            _add(report, trial)
+            _add_trial(report, trial)
         return report
 
     return asyncio.run(main())
 
 
-def _add(report: Report, trial: Trial) -> None:
+def _add_trial(report: Report, trial: Trial) -> None:
     history = trial.history()
     verdict = judge(history)
     if trial.bug:
@@ -215,7 +221,7 @@ def _add(report: Report, trial: Trial) -> None:
     report.trials += 1
 
 
-def _cell(verdict: Verdict, margin: str, worst: Callable) -> str:
+def _margin_cell(verdict: Verdict, margin: str, worst: Callable) -> str:
     values = verdict.margins[margin]
     return f"{statistics.median(values):.3f} / {worst(values):.3f}" if values else ""
 
@@ -230,15 +236,15 @@ def markdown(report: Report) -> str:
     for name, verdict in [*sorted(report.verdicts.items()), ("**all**", report.total)]:
         count = report.injected.total() if verdict is report.total else report.injected[name]
         cells = [name, f"{count:,}", f"{verdict.checked.total():,}", len(verdict.broken)]
-        cells += [_cell(verdict, "warning", min), _cell(verdict, "notice", max)]
-        lines.append(f"| {' | '.join(map(str, cells))} | {_cell(verdict, 'vacancy', max)} |")
+        cells += [_margin_cell(verdict, "warning", min), _margin_cell(verdict, "notice", max)]
+        lines.append(f"| {' | '.join(map(str, cells))} | {_margin_cell(verdict, 'vacancy', max)} |")
     total = report.total
     partly = [f"{label} {n} ({len(w)})" for (label, n), w in report.lost.items() if len(w) < 4]
     lines += [
         "",
         f"- Elections: {report.trials:,}. Cases checked for the promises 1 to 5: "
         + "; ".join(f"{total.checked[promise]:,}" for promise in PROMISES),
-        f"- Handover after a clean exit (s): {_cell(total, 'handover', max)}, in "
+        f"- Handover after a clean exit (s): {_margin_cell(total, 'handover', max)}, in "
         f"{len(total.margins['handover']):,} cases",
         f"- Requests in a life cycle: {dict(Counter(label for label, _ in report.lost))}",
         f"- Lost in fewer than four ways: {', '.join(partly) or 'none'}",

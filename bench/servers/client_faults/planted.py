@@ -174,10 +174,10 @@ def a_failed_login_is_never_repeated() -> None:
             raise
 
 
-_DEAF = {"how": "replies", "role": "waiter", "ttls": 3}
+_LOST_REPLIES = {"how": "replies", "role": "waiter", "ttls": 3}
 
 
-@bug(4, "disturb", _DEAF, long_ttl=False, systems=("zookeeper",))
+@bug(4, "disturb", _LOST_REPLIES, long_ttl=False, systems=("zookeeper",))
 def reconnecting_keeps_an_unwanted_session_alive() -> None:
     _kazoo._Session.ending = lambda _: contextlib.nullcontext()
 

@@ -33,7 +33,7 @@ class Message:
     data: bytes
     number: int | None = 0
     label: str = ""
-    #: The lease or session that a reply grants, and the session's password.
+    #: The lease or session that a reply grants or a request renews, and the session's password.
     lease: int = 0
     password: bytes = b""
 
@@ -55,7 +55,8 @@ class Etcd:
             length = re.search(rb"(?i)content-length: *(\d+)", head)
             body = await reader.readexactly(int(length[1]) if length else 0)
             self.last = head.split()[1].decode().removeprefix("/v3/")
-            yield Message(head + body, label=self.last)
+            renewed = self.last == "lease/keepalive" and re.search(rb'"ID": ?"?(\d+)', body)
+            yield Message(head + body, label=self.last, lease=int(renewed[1]) if renewed else 0)
 
     async def replies(self, reader: asyncio.StreamReader) -> AsyncIterator[Message]:
         while data := await reader.read(1 << 16):
@@ -67,25 +68,30 @@ class Etcd:
 class ZooKeeper:
     """Frames that begin with their length. The first in each direction is the handshake."""
 
+    def __init__(self) -> None:
+        #: The connection's session, which every request renews.
+        self.session = 0
+
     @staticmethod
-    async def _frame(reader: asyncio.StreamReader) -> bytes:
+    async def _read_frame(reader: asyncio.StreamReader) -> bytes:
         head = await reader.readexactly(4)
         return head + await reader.readexactly(int.from_bytes(head, "big"))
 
     async def requests(self, reader: asyncio.StreamReader) -> AsyncIterator[Message]:
-        yield Message(await self._frame(reader), None, "connect")
+        yield Message(await self._read_frame(reader), None, "connect")
         while True:
-            data = await self._frame(reader)
+            data = await self._read_frame(reader)
             xid, opcode = struct.unpack_from("!ii", data, 4)
             watches = opcode in (3, 4, 8, 12) and data[-1]
-            yield Message(data, xid, "watch" if watches else _OPCODES.get(opcode, str(opcode)))
+            label = "watch" if watches else _OPCODES.get(opcode, str(opcode))
+            yield Message(data, xid, label, self.session)
 
     async def replies(self, reader: asyncio.StreamReader) -> AsyncIterator[Message]:
-        data = await self._frame(reader)
-        session, password = struct.unpack_from("!q4x16s", data, 12)
-        yield Message(data, None, lease=session, password=password)
+        data = await self._read_frame(reader)
+        self.session, password = struct.unpack_from("!q4x16s", data, 12)
+        yield Message(data, None, lease=self.session, password=password)
         while True:
-            data = await self._frame(reader)
+            data = await self._read_frame(reader)
             (xid,) = struct.unpack_from("!i", data, 4)
             yield Message(data, xid, WATCH_EVENT if xid == -1 else "")
 
@@ -139,19 +145,21 @@ class Proxy:
         trap: The trap that is set. It catches one request.
         affected: How many messages and connections the cuts and delays have met.
         member_of: The server through which each lease or session was last granted or resumed.
+        renewed_s: When each lease or session was last granted, or its renewal last arrived here.
     """
 
     def __init__(self, system: str, granted: Callable[[int, bytes], None]) -> None:
-        self._wire = {"etcd": Etcd, "zookeeper": ZooKeeper}[system]
-        self._granted = granted
+        self._wire_format = {"etcd": Etcd, "zookeeper": ZooKeeper}[system]
+        self._on_grant = granted
         self._listeners: list[asyncio.Server] = []
         self._connections: dict[Connection, asyncio.Task] = {}
-        self._flows = {"requests": asyncio.Event(), "replies": asyncio.Event()}
+        self._open_directions = {"requests": asyncio.Event(), "replies": asyncio.Event()}
         self.endpoints: list[str] = []
         self.seen: Counter[str] = Counter()
         self.trap: Trap | None = None
         self.affected = 0
         self.member_of: dict[int, int] = {}
+        self.renewed_s: dict[int, float] = {}
         self.heal()
 
     async def listen(self, servers: list[str]) -> None:
@@ -172,14 +180,14 @@ class Proxy:
     def cut(self, how: str) -> None:
         """Until `heal`: "reset" all connections, hold back all "replies", or total "silence"."""
         if how == "reset":
-            self._refusing = True
+            self._refuses_connections = True
             self.affected += len(self._connections)
             for connection in self._connections:
                 connection.reset()
             return
-        self._flows["replies"].clear()
+        self._open_directions["replies"].clear()
         if how == "silence":
-            self._flows["requests"].clear()
+            self._open_directions["requests"].clear()
 
     def delay(self, delay_s: float) -> None:
         """Until `heal`, each message takes this much longer, in both directions."""
@@ -187,15 +195,15 @@ class Proxy:
 
     def heal(self) -> None:
         """Ends cuts and delays. What was held back arrives late, as with TCP."""
-        self._refusing, self._delay_s = False, 0.0
-        for flow in self._flows.values():
+        self._refuses_connections, self._delay_s = False, 0.0
+        for flow in self._open_directions.values():
             flow.set()
 
     async def _serve(
         self, member: int, server: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        connection, wire, pumps = Connection(writer), self._wire(), []
-        if self._refusing:
+        connection, wire, pumps = Connection(writer), self._wire_format(), []
+        if self._refuses_connections:
             self.affected += 1
             connection.reset()
             return
@@ -205,10 +213,10 @@ class Proxy:
             connection.ends.append(to_server)
             requests, replies = asyncio.Queue(), asyncio.Queue()
             pumps = [
-                asyncio.create_task(self._read(wire.requests(reader), requests)),
-                asyncio.create_task(self._read(wire.replies(from_server), replies)),
-                asyncio.create_task(self._requests(connection, requests, to_server)),
-                asyncio.create_task(self._replies(connection, replies, writer, member)),
+                asyncio.create_task(self._queue_messages(wire.requests(reader), requests)),
+                asyncio.create_task(self._queue_messages(wire.replies(from_server), replies)),
+                asyncio.create_task(self._forward_requests(connection, requests, to_server)),
+                asyncio.create_task(self._forward_replies(connection, replies, writer, member)),
             ]
             await asyncio.gather(*pumps)
         except (OSError, asyncio.CancelledError):
@@ -220,14 +228,14 @@ class Proxy:
             for end in connection.ends:
                 end.close()
 
-    def _catch(self, message: Message) -> Trap | None:
+    def _trap_for(self, message: Message) -> Trap | None:
         self.seen[message.label] += 1
         if self.trap and self.trap.catches(message, self.seen[message.label]):
             trap, self.trap = self.trap, None
             return trap
         return None
 
-    async def _read(self, messages: AsyncIterator[Message], line: asyncio.Queue) -> None:
+    async def _queue_messages(self, messages: AsyncIterator[Message], line: asyncio.Queue) -> None:
         """Notes when each message is due, and the end too, so that a delay keeps their spacing."""
         with contextlib.suppress(OSError, asyncio.IncompleteReadError):
             async for message in messages:
@@ -236,7 +244,7 @@ class Proxy:
         line.put_nowait((time.monotonic() + self._delay_s, None))
 
     @staticmethod
-    async def _next(line: asyncio.Queue) -> Message | None:
+    async def _next_due_message(line: asyncio.Queue) -> Message | None:
         due_s, message = await line.get()
         if (early_s := due_s - time.monotonic()) > 0:
             await asyncio.sleep(early_s)
@@ -246,8 +254,8 @@ class Proxy:
         self, connection: Connection, direction: str, out: asyncio.StreamWriter, data: bytes | None
     ) -> None:
         """Passes on data, or for None the end of the connection."""
-        self.affected += not self._flows[direction].is_set()
-        await self._flows[direction].wait()
+        self.affected += not self._open_directions[direction].is_set()
+        await self._open_directions[direction].wait()
         if connection.silent or out.is_closing():
             return
         if data is None:
@@ -255,11 +263,11 @@ class Proxy:
         else:
             out.write(data)
 
-    async def _requests(
+    async def _forward_requests(
         self, connection: Connection, line: asyncio.Queue, out: asyncio.StreamWriter
     ) -> None:
-        while request := await self._next(line):
-            trap = None if connection.silent else self._catch(request)
+        while request := await self._next_due_message(line):
+            trap = None if connection.silent else self._trap_for(request)
             if trap and trap.how == "hold":
                 trap.sprung_s = time.monotonic()
                 await trap.release.wait()
@@ -267,24 +275,27 @@ class Proxy:
                 connection.awaited = (request.number, trap)
             elif trap:
                 connection.lose(trap)
+            if request.lease:
+                self.renewed_s[request.lease] = time.monotonic()
             await self._deliver(connection, "requests", out, request.data)
             if trap and trap.how == "hold":
                 await trap.answered.wait()  # a server drops a request whose client has hung up
         await self._deliver(connection, "requests", out, None)
 
-    async def _replies(
+    async def _forward_replies(
         self, connection: Connection, line: asyncio.Queue, out: asyncio.StreamWriter, member: int
     ) -> None:
-        while reply := await self._next(line):
+        while reply := await self._next_due_message(line):
             if reply.lease:
                 self.member_of[reply.lease] = member
-                self._granted(reply.lease, reply.password)
+                self.renewed_s[reply.lease] = time.monotonic()
+                self._on_grant(reply.lease, reply.password)
             if connection.awaited and connection.awaited[0] == reply.number:
                 (_, trap), connection.awaited = connection.awaited, None
                 trap.answered.set()
                 if trap.after:
                     connection.lose(trap)
-            elif reply.label and not connection.silent and (trap := self._catch(reply)):
+            elif reply.label and not connection.silent and (trap := self._trap_for(reply)):
                 connection.lose(trap)
             await self._deliver(connection, "replies", out, reply.data)
         await self._deliver(connection, "replies", out, None)

@@ -1,4 +1,4 @@
-"""Three real servers, what an operator can do to them, and their own record of what happened.
+"""Real servers, what an operator can do to them, and their own record of what happened.
 
 Nothing here goes through a proxy or uses the client under test. The record has these events:
 
@@ -24,33 +24,33 @@ import time
 import zlib
 from collections import Counter
 from collections.abc import Callable, Iterator
+from functools import partial
 
 from bench.servers.etcd import EtcdCluster
 from bench.servers.zookeeper import ZooKeeperEnsemble
 
 LOGIN = {"user": "root", "password": "only-for-tests"}
-MEMBERS = (1, 2, 3)
 
 
 class Record:
     """What the two systems share. `queue` holds the ``created`` events of the keys that exist."""
 
-    def _begin(self, *observers: Callable[[], None]) -> None:
+    def _start_recording(self, *observers: Callable[[], None]) -> None:
         self.events: list[dict] = []
         self.queue: dict[str, dict] = {}
         #: The leases and sessions that contenders were granted, with their passwords.
         self.leases: dict[int, bytes] = {}
-        self._done = threading.Event()
+        self._finish_event = threading.Event()
         self._observers = [threading.Thread(target=each, daemon=True) for each in observers]
         for thread in self._observers:
             thread.start()
 
     def finish(self) -> None:
-        self._done.set()
+        self._finish_event.set()
         for thread in self._observers:
             thread.join()
 
-    def _put(self, t: float, revision: int, key: str, value: bytes, lease: int) -> None:
+    def _record_put(self, t: float, revision: int, key: str, value: bytes, lease: int) -> None:
         event = {"t": t, "revision": revision, "key": key}
         if not lease:
             self.events.append({**event, "kind": "written", "value": value.decode()})
@@ -58,7 +58,7 @@ class Record:
             self.queue[key] = {**event, "kind": "created", "who": value.decode(), "lease": lease}
             self.events.append(self.queue[key])
 
-    def _deleted(self, t: float, revision: int, key: str) -> None:
+    def _record_deletion(self, t: float, revision: int, key: str) -> None:
         if created := self.queue.pop(key, None):
             event = {"t": t, "kind": "deleted", "revision": revision}
             self.events.append({**event, "who": created["who"], "token": created["revision"]})
@@ -78,22 +78,25 @@ class Etcd(EtcdCluster, Record):
 
     def begin(self, login: bool) -> None:
         self._tokens: dict[int, str] = {}
-        self._login, self._lock, self.revision = False, threading.Lock(), 1
+        self._needs_login, self._lock, self.revision = False, threading.Lock(), 1
         if login:
             self._call("auth/user/add", name="root", password=LOGIN["password"])
             self._call("auth/role/add", name="root")
             self._call("auth/user/grant", user="root", role="root")
             self._call("auth/enable")
-            self._login = True
-        self._begin(self._poll_leases, *(lambda m=m: self._watch(m) for m in MEMBERS))
+            self._needs_login = True
+        watches = (partial(self._watch, member) for member in range(1, self.nodes + 1))
+        self._start_recording(self._poll_leases, *watches)
 
     def finish(self) -> None:
         super().finish()
-        assert self.revision >= self._newest, "the record lacks some revisions"
+        assert self.revision >= self._newest_revision, "the record lacks some revisions"
 
-    def _lines(self, method: str, member: int, timeout_s: float, body: dict) -> Iterator[dict]:
+    def _stream_replies(
+        self, method: str, member: int, timeout_s: float, body: dict
+    ) -> Iterator[dict]:
         headers = {}
-        if self._login and method != "auth/authenticate":
+        if self._needs_login and method != "auth/authenticate":
             if member not in self._tokens:
                 login = {"name": "root", "password": LOGIN["password"]}
                 self._tokens[member] = self._call("auth/authenticate", member, **login)["token"]
@@ -114,20 +117,22 @@ class Etcd(EtcdCluster, Record):
             link.close()
 
     def _call(self, method: str, member: int = 1, timeout_s: float = 10, **body: object) -> dict:
-        for reply in list(self._lines(method, member, timeout_s, body)):
+        for reply in list(self._stream_replies(method, member, timeout_s, body)):
             return reply
         raise ConnectionError("no reply")
 
     def _watch(self, member: int) -> None:
-        while not self._done.wait(0.05):
+        while not self._finish_event.wait(0.05):
             everything = {"key": "AA==", "range_end": "AA==", "start_revision": self.revision + 1}
             with contextlib.suppress(OSError):
-                for reply in self._lines("watch", member, 2, {"create_request": everything}):
-                    self._take(time.monotonic(), reply["result"].get("events", []))
-                    if self._done.is_set():
+                for reply in self._stream_replies(
+                    "watch", member, 2, {"create_request": everything}
+                ):
+                    self._record_watch_events(time.monotonic(), reply["result"].get("events", []))
+                    if self._finish_event.is_set():
                         return
 
-    def _take(self, t: float, events: list[dict]) -> None:
+    def _record_watch_events(self, t: float, events: list[dict]) -> None:
         with self._lock:
             known = self.revision
             for event in events:
@@ -139,23 +144,23 @@ class Etcd(EtcdCluster, Record):
                     raise ConnectionError("a revision was skipped")
                 self.revision = revision
                 if event.get("type") == "DELETE":
-                    self._deleted(t, revision, key)
+                    self._record_deletion(t, revision, key)
                 else:
                     value = base64.b64decode(kv.get("value", ""))
-                    self._put(t, revision, key, value, int(kv.get("lease", 0)))
+                    self._record_put(t, revision, key, value, int(kv.get("lease", 0)))
 
     def _poll_leases(self) -> None:
         ended: set[int] = set()
-        member = self._newest = 1
-        while not self._done.wait(0.3):
+        member = self._newest_revision = 1
+        while not self._finish_event.wait(0.3):
             granted = set(self.leases) - ended
             try:
                 self.probe(member)  # the list is read locally, so the member must be up to date
                 alive = self._call("lease/leases", member, 1)
             except OSError:
-                member = member % 3 + 1
+                member = member % self.nodes + 1
                 continue
-            self._newest = int(alive["header"].get("revision", 1))
+            self._newest_revision = int(alive["header"].get("revision", 1))
             for lease in granted - {int(each["ID"]) for each in alive.get("leases", [])}:
                 ended.add(lease)
                 self.events.append({"t": time.monotonic(), "kind": "lease_ended", "lease": lease})
@@ -174,7 +179,7 @@ class Etcd(EtcdCluster, Record):
         """Forgets all that has happened so far, as soon as it is in the record."""
         for _ in range(2):  # a watch may still start at the revision of the compaction
             revision = int(self._call("kv/put", key="AQ==")["header"]["revision"])
-        while self.revision < revision and not self._done.wait(0.005):
+        while self.revision < revision and not self._finish_event.wait(0.005):
             pass
         try:
             return bool(self._call("kv/compaction", revision=revision))
@@ -182,7 +187,7 @@ class Etcd(EtcdCluster, Record):
             return "compacted" in str(error)  # another election has compacted even more
 
 
-def _text(data: bytes) -> bytes:
+def _with_length(data: bytes) -> bytes:
     return struct.pack("!i", len(data)) + data
 
 
@@ -204,20 +209,21 @@ class _Fields:
 class ZooKeeper(ZooKeeperEnsemble, Record):
     """Its record comes from the members' transaction logs, as a watch would miss changes.
 
-    A transaction counts once two members have logged it. Its time is when the leader proposed it.
+    A transaction counts once a majority has logged it. Its time is when the leader proposed it.
     """
 
     client = "electionlab.client:ZooKeeperElection"
 
-    def __init__(self) -> None:
-        # A member that is cut off serves its clients for 5 s, which is longer than their sessions.
-        super().__init__(tick_ms=200, init_limit=100, sync_limit=25)
+    def __init__(self, nodes: int = 3, *, tick_ms: int = 200) -> None:
+        # A member that is cut off serves its clients for 25 ticks, which outlasts their sessions.
+        super().__init__(nodes, tick_ms=tick_ms, init_limit=100, sync_limit=25)
 
     def _prepare(self) -> list[dict[str, int]]:
         ports = super()._prepare()
         for path in self.processes.folder.glob("member*.cfg"):
             with path.open("a", encoding="utf-8") as file:
-                file.write("maxSessionTimeout=60000\npreAllocSize=1024\ncommitLogCount=20000\n")
+                file.write(f"maxSessionTimeout={max(60_000, 20 * self.tick_ms)}\n")
+                file.write("preAllocSize=1024\ncommitLogCount=20000\n")
         return ports
 
     @staticmethod
@@ -225,13 +231,14 @@ class ZooKeeper(ZooKeeperEnsemble, Record):
         return key.encode()
 
     def begin(self, login: bool) -> None:
-        self._begin(self._follow_logs)
+        self._start_recording(self._follow_logs)
 
     def _follow_logs(self) -> None:
         offsets: dict[str, int] = {}
         copies: Counter[int] = Counter()
-        folders = [f"{self.processes.folder}/data{member}/version-2/" for member in MEMBERS]
-        while not self._done.wait(0.04):
+        members = range(1, self.nodes + 1)
+        folders = [f"{self.processes.folder}/data{member}/version-2/" for member in members]
+        while not self._finish_event.wait(0.04):
             committed = {}
             for path in [f + name for f in folders for name in os.listdir(f) if name[:4] == "log."]:
                 with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
@@ -244,34 +251,36 @@ class ZooKeeper(ZooKeeperEnsemble, Record):
                         offsets[path] = file.tell()
                         (zxid,) = struct.unpack_from("!q", entry, 12)
                         copies[zxid] += 1
-                        if copies[zxid] == 2:
+                        if copies[zxid] == self.nodes // 2 + 1:
                             committed[zxid] = _Fields(entry)
             for zxid, fields in sorted(committed.items()):
                 session, wall_ms, opcode = fields.take("q12xqi")
                 t = (wall_ms + 1) / 1e3 - time.time() + time.monotonic()
-                self._apply(t, zxid, session, opcode, fields)
+                self._record_transaction(t, zxid, session, opcode, fields)
 
-    def _apply(self, t: float, zxid: int, session: int, opcode: int, fields: _Fields) -> None:
+    def _record_transaction(
+        self, t: float, zxid: int, session: int, opcode: int, fields: _Fields
+    ) -> None:
         if opcode in (1, 15):  # create
             key, value = fields.text().decode(), fields.text()
             for _ in range(*fields.take("i")):  # the access control list
                 fields.take("i"), fields.text(), fields.text()
-            self._put(t, zxid, key, value, session if fields.take("?")[0] else 0)
+            self._record_put(t, zxid, key, value, session if fields.take("?")[0] else 0)
         elif opcode == 2:  # delete
-            self._deleted(t, zxid, fields.text().decode())
+            self._record_deletion(t, zxid, fields.text().decode())
         elif opcode == 5:  # setData
-            self._put(t, zxid, fields.text().decode(), fields.text(), 0)
+            self._record_put(t, zxid, fields.text().decode(), fields.text(), 0)
         elif opcode == 14:  # multi, which does nothing if any part is an error
             parts = [(*fields.take("i"), fields.text()) for _ in range(*fields.take("i"))]
             if all(part != -1 for part, _ in parts):
                 for part, data in parts:
-                    self._apply(t, zxid, session, part, _Fields(data))
+                    self._record_transaction(t, zxid, session, part, _Fields(data))
         elif opcode == -11:  # closeSession
             for key in [key for key, each in self.queue.items() if each["lease"] == session]:
-                self._deleted(t, zxid, key)
+                self._record_deletion(t, zxid, key)
             self.events.append({"t": t, "kind": "lease_ended", "lease": session})
 
-    def _session(
+    def _run_session(
         self, *requests: bytes, member: int = 1, session: int = 0, timeout_s: float = 10
     ) -> bool:
         """Opens or takes over a session, sends requests, and closes it. Did they all succeed?"""
@@ -279,12 +288,12 @@ class ZooKeeper(ZooKeeperEnsemble, Record):
         with socket.create_connection((host, port), timeout_s) as link, link.makefile("rb") as file:
 
             def ask(request: bytes) -> _Fields:
-                link.sendall(_text(request))
+                link.sendall(_with_length(request))
                 if not (reply := file.read(int.from_bytes(file.read(4), "big"))):
                     raise ConnectionError("no reply")
                 return _Fields(reply)
 
-            password = _text(self.leases.get(session, bytes(16)))
+            password = _with_length(self.leases.get(session, bytes(16)))
             if not ask(struct.pack("!iqiq", 0, 0, 10_000, session) + password).take("4xi")[0]:
                 return False  # it has expired
             close = struct.pack("!ii", 9, -11)
@@ -292,15 +301,15 @@ class ZooKeeper(ZooKeeperEnsemble, Record):
 
     def probe(self, member: int) -> None:
         """Raises OSError unless this member is part of a working majority."""
-        self._session(member=member, timeout_s=0.5)
+        self._run_session(member=member, timeout_s=0.5)
 
     def delete(self, key: str) -> bool:
-        login = _text(b"digest") + _text("{user}:{password}".format(**LOGIN).encode())
-        delete = struct.pack("!ii", 1, 2) + _text(key.encode()) + struct.pack("!i", -1)
-        return self._session(struct.pack("!iii", -4, 100, 0) + login, delete)
+        login = _with_length(b"digest") + _with_length("{user}:{password}".format(**LOGIN).encode())
+        delete = struct.pack("!ii", 1, 2) + _with_length(key.encode()) + struct.pack("!i", -1)
+        return self._run_session(struct.pack("!iii", -4, 100, 0) + login, delete)
 
     def revoke(self, lease: int) -> bool:
-        return self._session(session=lease)
+        return self._run_session(session=lease)
 
     def compact(self) -> bool:
         """ZooKeeper keeps no history for watches: what a client has missed is always gone."""
