@@ -18,7 +18,7 @@ __all__ = ["RaftNode"]
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 _WORD_BOUNDARY = re.compile(r"(?<=[a-z])(?=[A-Z])")
 #: Attributes that every answer reports if a subclass has them.
-_OPTIONAL = ("leader", "last_log_index", "commit_index")
+_OPTIONAL_ATTRIBUTES = ("leader", "last_log_index", "commit_index")
 
 
 class RaftNode:
@@ -167,7 +167,9 @@ class RaftNode:
             if self.tick_ms:
                 answer["tick_ms"] = self.tick_ms
         answer.update(role=self.role, term=self.term)
-        answer.update((name, getattr(self, name)) for name in _OPTIONAL if hasattr(self, name))
+        answer.update(
+            (name, getattr(self, name)) for name in _OPTIONAL_ATTRIBUTES if hasattr(self, name)
+        )
         if not self.tick_ms:
             answer["wake_ms"] = min(self.__timers.values(), default=None)
         text = _encode(answer)[:-1]

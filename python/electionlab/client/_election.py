@@ -88,7 +88,7 @@ class Lost:
         while not self.is_set():
             if time.monotonic() >= until_s:
                 return False
-            _wait(self._leadership._ended, min(until_s, self._leadership._until_s))
+            _wait(self._leadership._end_event, min(until_s, self._leadership._until_s))
         return True
 
     def __bool__(self) -> bool:
@@ -116,7 +116,7 @@ class Leadership:
         self._entry = entry
         self._until_s = _valid_until_s(entry)
         self._reason: Reason | None = None
-        self._ended = threading.Event()
+        self._end_event = threading.Event()
         self._lock = threading.RLock()
 
     def __repr__(self) -> str:
@@ -193,7 +193,7 @@ class Leadership:
             if self._reason is None:
                 self._until_s = until_s or self._until_s
                 return
-        self._ended.set()
+        self._end_event.set()
         report = log.info if self._reason == "resigned" else log.warning
         report("%s: stopped leading (%s)", self._election._label, self._reason)
 
@@ -210,10 +210,10 @@ class _Campaign:
         self.withdrawn = threading.Event()
         self._election = election
         self._service = service
-        self._previous = previous
-        self._changed = threading.Event()
-        self._released = threading.Event()
-        self._finished = threading.Event()
+        self._previous_campaign = previous
+        self._change_event = threading.Event()
+        self._release_event = threading.Event()
+        self._finish_event = threading.Event()
         self._callbacks: list[threading.Thread] = []
         self._callback_failed = False
         self._thread = self._new_thread("campaign", self._run)
@@ -239,25 +239,25 @@ class _Campaign:
 
     def _run(self) -> None:
         try:
-            if self._previous is not None:
-                self._previous.join()
-                if self._previous._callback_failed:
+            if self._previous_campaign is not None:
+                self._previous_campaign.join()
+                if self._previous_campaign._callback_failed:
                     # A callback that always fails must not make a loop flood the servers.
                     self.withdrawn.wait(1)
-                self._previous = None
+                self._previous_campaign = None
             while self.active:
                 with contextlib.closing(
-                    self._service.entry(self._election.name, self._changed)
+                    self._service.entry(self._election.name, self._change_event)
                 ) as entry:
                     self._contend(entry)
         except Exception as error:
             self._fail(error)
         finally:
-            self._finished.set()
+            self._finish_event.set()
 
     def _contend(self, entry: Entry) -> None:
         try:
-            self._hold(entry)
+            self._hold_entry(entry)
         except KeyGoneError:
             if self.leadership is not None:
                 self.leadership._update("deleted")
@@ -267,14 +267,14 @@ class _Campaign:
             self._fail(error)
         if self.leadership is not None:
             # Keep the key while the former leader stops its work, for as long as the lease lasts.
-            _wait(self._released, entry.valid_from_s + entry.ttl_s)
+            _wait(self._release_event, entry.valid_from_s + entry.ttl_s)
         election = self._election
         try:
             election._retry("leaving the queue", entry.leave, entry.ttl_s or election.ttl_s)
         except ElectionError as error:
             log.warning("%s: its key is left to expire: %s", election._label, str(error))
 
-    def _hold(self, entry: Entry) -> None:
+    def _hold_entry(self, entry: Entry) -> None:
         """Keeps an entry in the queue, until the campaign ends or the lease may have expired."""
         election = self._election
         backoff = Backoff(f"{election._label}: a request", election._settings.timeout_s)
@@ -285,35 +285,35 @@ class _Campaign:
                     return
                 self.status = f"{len(entry.ahead)} ahead of it in the queue"
                 if not entry.ahead:
-                    self._elect(entry)
+                    self._start_leading(entry)
             try:
                 if not entry.token:
                     entry.join()
                     election._report_ttl(entry.ttl_s)
                     if entry.ahead:
                         log.info("%s: waiting, with %d ahead", election._label, len(entry.ahead))
-                    self._renewed(entry)
+                    self._record_renewal(entry)
                 elif time.monotonic() >= entry.renew_at_s:
                     entry.renew()
-                    self._renewed(entry)
-                elif _wait(self._changed, entry.renew_at_s) and self.active:
-                    self._changed.clear()
+                    self._record_renewal(entry)
+                elif _wait(self._change_event, entry.renew_at_s) and self.active:
+                    self._change_event.clear()
                     entry.refresh()
                 else:
                     continue
                 backoff.succeeded()
             except UnavailableError as error:
                 self.status = str(error)
-                self._changed.set()
+                self._change_event.set()
                 self.withdrawn.wait(backoff.failed(error))
 
-    def _renewed(self, entry: Entry) -> None:
+    def _record_renewal(self, entry: Entry) -> None:
         if self.leadership is not None:
             self.leadership._update(until_s=_valid_until_s(entry))
         extra = {"renewal_sent_s": entry.sent_s}
         log.debug("%s: renewed its lease", self._election._label, extra=extra)
 
-    def _elect(self, entry: Entry) -> None:
+    def _start_leading(self, entry: Entry) -> None:
         with self._election._lock:
             if self.withdrawn.is_set():
                 return
@@ -368,18 +368,18 @@ class _Campaign:
             self.decided.set()
         if self.leadership is not None:
             self.leadership._update("resigned")
-        self._changed.set()
+        self._change_event.set()
         if self.leadership is not None and threading.current_thread() not in self._callbacks:
             until_s = time.monotonic() + self.leadership.ttl_s
             for thread in self._callbacks:
                 thread.join(max(0.0, until_s - time.monotonic()))
                 if thread.is_alive():
                     log.warning("%s: the thread %r still runs", self._election._label, thread.name)
-        self._released.set()
+        self._release_event.set()
 
     def join(self, timeout_s: float | None = None) -> None:
         """Waits until the thread has left the queue and ended."""
-        if _wait(self._finished, _deadline(timeout_s)):
+        if _wait(self._finish_event, _deadline(timeout_s)):
             self._thread.join()
 
 
@@ -465,9 +465,9 @@ class Election(abc.ABC):
         self._service: Service | None = None
         self._campaign: _Campaign | None = None
         self._observers: set[threading.Event] = set()
-        self._closed = threading.Event()
+        self._close_event = threading.Event()
         self._lock = threading.RLock()
-        self._connecting = threading.RLock()
+        self._connect_lock = threading.RLock()
 
     def __repr__(self) -> str:
         endpoints = ",".join(map(str, self._settings.endpoints))
@@ -498,16 +498,16 @@ class Election(abc.ABC):
             RefusedError: A password or a certificate is wrong, or the user may not read the path.
             ClosedError: `close` has been called.
         """
-        self._connected()
+        self._connected_service()
         return self
 
-    def _connected(self) -> Service:
-        with self._connecting:
+    def _connected_service(self) -> Service:
+        with self._connect_lock:
             self._check_open()
             if self._service is None:
                 service = self._open(self._wake_observers)
                 try:
-                    self._read("connecting", service.leader, first=True)
+                    self._retry_read("connecting", service.leader, first=True)
                 except BaseException:
                     service.close()
                     raise
@@ -521,10 +521,10 @@ class Election(abc.ABC):
         nothing.
         """
         with self._lock:
-            self._closed.set()
+            self._close_event.set()
         self._wake_observers()
         self.resign()
-        with self._connecting:
+        with self._connect_lock:
             if self._service is not None:
                 self._service.close()
 
@@ -535,7 +535,7 @@ class Election(abc.ABC):
         self.close()
 
     def _check_open(self) -> None:
-        if self._closed.is_set():
+        if self._close_event.is_set():
             raise ClosedError(f"{self!r} is closed")
 
     # --- running for election ---------------------------------------------------------------------
@@ -561,11 +561,11 @@ class Election(abc.ABC):
             ClosedError: Another thread called `close`.
             ElectionError: This object is already waiting or leading, or `connect` failed.
         """
-        return self._win(timeout_s)[1]
+        return self._win_campaign(timeout_s)[1]
 
-    def _win(self, timeout_s: float | None) -> tuple[_Campaign, Leadership]:
+    def _win_campaign(self, timeout_s: float | None) -> tuple[_Campaign, Leadership]:
         _deadline(timeout_s)
-        service = self._connected()
+        service = self._connected_service()
         until_s = _deadline(timeout_s)
         previous = self._campaign
         if previous is not None and not previous.active:
@@ -600,7 +600,7 @@ class Election(abc.ABC):
         The block is not interrupted when the leadership is lost, so it must check
         ``leadership.lost``. The argument and the errors are those of `campaign`.
         """
-        campaign, leadership = self._win(timeout_s)
+        campaign, leadership = self._win_campaign(timeout_s)
         try:
             yield leadership
         finally:
@@ -637,7 +637,7 @@ class Election(abc.ABC):
         Raises:
             UnavailableError: No endpoint answered within ``connect_timeout_s``.
         """
-        return self._read("reading the leader", self._connected().leader)
+        return self._retry_read("reading the leader", self._connected_service().leader)
 
     def get(self, key: str) -> bytes | None:
         """Reads a value that `Leadership.put` wrote, or returns None if the key does not exist.
@@ -647,8 +647,8 @@ class Election(abc.ABC):
             RefusedError: The servers do not allow this user to read this key.
         """
         self._check_key("key", key)
-        service = self._connected()
-        return self._read(f"reading {key}", lambda: service.get(key))
+        service = self._connected_service()
+        return self._retry_read(f"reading {key}", lambda: service.get(key))
 
     def observe(self, timeout_s: float | None = None) -> Iterator[Leader | None]:
         """Yields the current leader and then each change, without running for election.
@@ -663,7 +663,7 @@ class Election(abc.ABC):
             UnavailableError: The time ended before the servers had answered even once.
         """
         _deadline(timeout_s, zero=True)
-        return self._observe(self._connected(), _deadline(timeout_s, zero=True))
+        return self._observe(self._connected_service(), _deadline(timeout_s, zero=True))
 
     def _observe(self, service: Service, until_s: float) -> Iterator[Leader | None]:
         changed = threading.Event()
@@ -673,7 +673,7 @@ class Election(abc.ABC):
         try:
             while True:
                 changed.clear()
-                if self._closed.is_set():
+                if self._close_event.is_set():
                     return
                 try:
                     leader = service.leader(watch=True)
@@ -682,7 +682,7 @@ class Election(abc.ABC):
                 except UnavailableError as error:
                     if not seen and time.monotonic() >= until_s:
                         raise
-                    self._closed.wait(backoff.failed(error))
+                    self._close_event.wait(backoff.failed(error))
                 else:
                     backoff.succeeded()
                     if seen != [leader]:
@@ -701,10 +701,10 @@ class Election(abc.ABC):
 
     # --- retrying ---------------------------------------------------------------------------------
 
-    def _read(self, activity: str, attempt: Callable[[], T], *, first: bool = False) -> T:
+    def _retry_read(self, activity: str, attempt: Callable[[], T], *, first: bool = False) -> T:
         try:
             return self._retry(
-                activity, attempt, self._connect_timeout_s, stop=self._closed.wait, first=first
+                activity, attempt, self._connect_timeout_s, stop=self._close_event.wait, first=first
             )
         except UnavailableError:
             self._check_open()

@@ -107,7 +107,7 @@ class _EtcdEntry(Entry):
         self.ahead = []
         self._service = service
         self._name = name
-        self._changed = changed
+        self._change_event = changed
         # The client chooses the id, so that it can revoke the lease even if it got no reply.
         self._lease = secrets.randbelow(2**63 - 1) + 1
         self._key = service.key_of(self._lease)
@@ -129,7 +129,7 @@ class _EtcdEntry(Entry):
             {"key": encode(self._key), "target": "LEASE", "lease": str(self._lease)},
         ]
 
-    def _renewed(self, sent_s: float, reply: Json) -> None:
+    def _record_renewal(self, sent_s: float, reply: Json) -> None:
         self.ttl_s = float(reply["TTL"])
         # etcd counts from when it received the request, which is later.
         self.valid_from_s = self.sent_s = sent_s
@@ -140,7 +140,7 @@ class _EtcdEntry(Entry):
         if not self.ttl_s:
             sent_s = time.monotonic()
             reply = self._call("lease/grant", {"ID": str(self._lease), "TTL": service.ttl_s})
-            self._renewed(sent_s, reply)
+            self._record_renewal(sent_s, reply)
         put = {"key": encode(self._key), "value": encode(self._name), "lease": str(self._lease)}
         read = {"request_range": service.key_range}
         body = {
@@ -159,7 +159,7 @@ class _EtcdEntry(Entry):
             {**service.key_range, "filters": ["NOPUT"]},
             idle_s=self.ttl_s,
             is_relevant=lambda key: key in (self._key, *self.ahead[-1:]),
-            on_change=self._changed.set,
+            on_change=self._change_event.set,
         )
 
     def refresh(self) -> None:
@@ -188,7 +188,7 @@ class _EtcdEntry(Entry):
         # already. A linearizable read in the same term shows that it was not.
         if self._refresh()["header"]["raft_term"] != reply["header"]["raft_term"]:
             raise UnavailableError("etcd changed its own leader during the renewal")
-        self._renewed(sent_s, reply)
+        self._record_renewal(sent_s, reply)
 
     def put(self, key: str, value: bytes) -> bool:
         old = self._call("kv/range", {"key": encode(key)}).get("kvs", [{"mod_revision": 0}])[0]

@@ -33,13 +33,13 @@ from electionlab.client._settings import Endpoint, Settings, abort, open_socket,
 
 Json = dict[str, Any]
 #: The gRPC status codes that blame the request, so that another server would refuse it too.
-_REFUSALS = {3, 5, 7, 9, 11, 16}
+_REFUSAL_CODES = {3, 5, 7, 9, 11, 16}
 #: Errors that have such a code although they depend on the server.
-_RETRIED = ("not leader", "learner")
+_SERVER_SPECIFIC_ERRORS = ("not leader", "learner")
 #: Errors that a new login cures. Tokens expire, and servers forget them when they restart.
-_STALE_TOKEN = ("invalid auth token", "user name is empty", "revision of auth store is old")
+_STALE_TOKEN_ERRORS = ("invalid auth token", "user name is empty", "revision of auth store is old")
 #: It does not quote the reply, because an unknown server might echo the password.
-_NOT_ETCD = (
+_NOT_ETCD_MESSAGE = (
     "the reply is not from etcd's JSON gateway; check the port, whether it needs TLS, and etcd's "
     "option --enable-grpc-gateway"
 )
@@ -62,10 +62,10 @@ class Gateway:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._endpoints = list(settings.endpoints)
-        self._idle: list[http.client.HTTPConnection] = []
+        self._idle_connections: list[http.client.HTTPConnection] = []
         self._watches: set[Watch] = set()
         self._token: str | None = None
-        self._closed = False
+        self._is_closed = False
         self._lock = threading.RLock()
 
     def call(self, path: str, body: Mapping[str, Any]) -> Json:
@@ -78,20 +78,22 @@ class Gateway:
         try:
             return self._call(path, body, self._login())
         except RefusedError as error:
-            if self.settings.user is None or not any(text in str(error) for text in _STALE_TOKEN):
+            if self.settings.user is None or not any(
+                text in str(error) for text in _STALE_TOKEN_ERRORS
+            ):
                 raise
         self._token = None
         try:
             return self._call(path, body, self._login())
         except RefusedError as error:
-            if any(text in str(error) for text in _STALE_TOKEN):
+            if any(text in str(error) for text in _STALE_TOKEN_ERRORS):
                 raise UnavailableError(str(error)) from None
             raise
 
     def close(self) -> None:
         """Closes all connections. Requests in flight close theirs when they end."""
         with self._lock:
-            self._closed = True
+            self._is_closed = True
             self._disconnect()
 
     def _login(self) -> str:
@@ -130,7 +132,7 @@ class Gateway:
                 watch.stream = stream
                 self._watches.add(watch)
             try:
-                if watch.stopped.is_set() or self._closed:
+                if watch.stopped.is_set() or self._is_closed:
                     return
                 with self._send(link, "watch", {"create_request": request}, token) as response:
                     while True:
@@ -157,10 +159,10 @@ class Gateway:
         self, timeout_s: float, *, reuse: bool = True
     ) -> Iterator[tuple[Endpoint, http.client.HTTPConnection]]:
         with self._lock:
-            if self._closed:
+            if self._is_closed:
                 raise ClosedError("the connection to etcd is closed")
             endpoint = self._endpoints[0]
-            link = self._idle.pop() if reuse and self._idle else None
+            link = self._idle_connections.pop() if reuse and self._idle_connections else None
         link = link or http.client.HTTPConnection(*endpoint)
         keep = False
         try:
@@ -179,19 +181,19 @@ class Gateway:
             if isinstance(error, UnavailableError):
                 raise
             if type(error) is http.client.BadStatusLine:
-                raise UnavailableError(f"{endpoint}: {_NOT_ETCD}") from None
+                raise UnavailableError(f"{endpoint}: {_NOT_ETCD_MESSAGE}") from None
             raise unavailable(endpoint, error) from None
         finally:
             with self._lock:
-                keep = keep and not self._closed and self._endpoints[0] == endpoint
-                if keep and len(self._idle) < _MAX_IDLE_CONNECTIONS:
-                    self._idle.append(link)
+                keep = keep and not self._is_closed and self._endpoints[0] == endpoint
+                if keep and len(self._idle_connections) < _MAX_IDLE_CONNECTIONS:
+                    self._idle_connections.append(link)
                 else:
                     link.close()
 
     def _disconnect(self) -> None:
-        while self._idle:
-            self._idle.pop().close()
+        while self._idle_connections:
+            self._idle_connections.pop().close()
         # A watch cannot tell a dead server from a quiet one, so it moves with the requests.
         for watch in self._watches:
             watch.interrupt()
@@ -224,7 +226,9 @@ class Gateway:
                 return dict(reply)
             code, message = reply.get("code", reply.get("grpc_code")), reply.get("message")
             if isinstance(code, int) and isinstance(message, str):
-                if code in _REFUSALS and not any(text in message for text in _RETRIED):
+                if code in _REFUSAL_CODES and not any(
+                    text in message for text in _SERVER_SPECIFIC_ERRORS
+                ):
                     raise RefusedError(f"{endpoint}: {message} (user={self.settings.user!r})")
                 raise UnavailableError(f"{endpoint}: {message}")
         if b"CommonName" in data:
@@ -234,7 +238,7 @@ class Gateway:
             )
         if status == 200 and not data:
             raise UnavailableError(f"{endpoint}: the connection was closed")
-        raise UnavailableError(f"{endpoint}: HTTP {status}: {_NOT_ETCD}")
+        raise UnavailableError(f"{endpoint}: HTTP {status}: {_NOT_ETCD_MESSAGE}")
 
 
 def _has_ended(link: socket.socket) -> bool:

@@ -48,9 +48,9 @@ _ENTRY_NAME = re.compile("[0-9a-f]{32}")
 _CONNECT_REPLY = struct.Struct("!iii")
 #: Two messages, each after its length. The first resumes a session, given its timeout in ms, its id
 #: and its password. The second has the number 1 and the opcode -11, which closes the session.
-_RESUME = struct.Struct("!i12xiqi16s")
-_CLOSE = struct.pack("!iii", 8, 1, -11)
-_REFUSALS = (
+_RESUME_REQUEST = struct.Struct("!i12xiqi16s")
+_CLOSE_REQUEST = struct.pack("!iii", 8, 1, -11)
+_REFUSAL_ERRORS = (
     exceptions.NoAuthError,
     exceptions.InvalidACLError,
     exceptions.BadArgumentsError,
@@ -59,7 +59,7 @@ _REFUSALS = (
 
 # kazoo logs passwords at the levels below INFO, so it gets a logger that no configuration reaches.
 # `_Session` reports the failures instead.
-_SILENT = logging.Logger("electionlab.client.kazoo", logging.CRITICAL + 1)
+_SILENT_LOGGER = logging.Logger("electionlab.client.kazoo", logging.CRITICAL + 1)
 
 
 class _Link:
@@ -70,7 +70,7 @@ class _Link:
         self.opened_s = time.monotonic()
         self.granted_s = 0.0
         self._session = session
-        self._head = b""
+        self._first_reply_bytes = b""
         self.socket = open_socket(endpoint, session.settings.tls, session.handshake_timeout_s, ip)
 
     def __getattr__(self, name: str) -> Any:
@@ -80,14 +80,18 @@ class _Link:
         try:
             data = self.socket.recv(size)
             if not data:
-                hint = "" if self._head else " before a session began; check the port and TLS"
+                hint = (
+                    ""
+                    if self._first_reply_bytes
+                    else " before a session began; check the port and TLS"
+                )
                 raise ConnectionError(f"the connection was closed{hint}")
-            if len(self._head) < _CONNECT_REPLY.size:
-                self._head += data
-                if self._head[0] != 0:
+            if len(self._first_reply_bytes) < _CONNECT_REPLY.size:
+                self._first_reply_bytes += data
+                if self._first_reply_bytes[0] != 0:
                     raise ConnectionError("the reply is not from ZooKeeper; check the port and TLS")
-                if len(self._head) >= _CONNECT_REPLY.size:
-                    self.granted_s = _CONNECT_REPLY.unpack_from(self._head)[2] / 1000
+                if len(self._first_reply_bytes) >= _CONNECT_REPLY.size:
+                    self.granted_s = _CONNECT_REPLY.unpack_from(self._first_reply_bytes)[2] / 1000
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
             raise
         except OSError as error:
@@ -126,9 +130,9 @@ class _Session:
         self._on_change = on_change
         self._client: Any = None
         self._identity: tuple[int, bytes] | None = None
-        self._has_failed = self._closed = False
+        self._has_failed = self._is_closed = False
         self._problem: UnavailableError | None = None
-        self._news = threading.Condition()
+        self._state_change = threading.Condition()
         self._lock = threading.RLock()
 
     def working_first(self) -> Settings:
@@ -143,9 +147,9 @@ class _Session:
 
     def report(self, problem: UnavailableError | None) -> None:
         """Wakes the requests that wait for a connection, and tells them why there is none."""
-        with self._news:
+        with self._state_change:
             self._problem = problem
-            self._news.notify_all()
+            self._state_change.notify_all()
 
     def _on_state(self, state: str) -> None:
         # kazoo gives up for good after a failed login or an unexpected error.
@@ -155,10 +159,10 @@ class _Session:
         self.report(None if state == KazooState.CONNECTED else self._problem)
         self._on_change()
 
-    def _started(self) -> Any:
+    def _started_client(self) -> Any:
         settings = self.settings
         with self._lock:
-            if self._closed:
+            if self._is_closed:
                 raise ClosedError("the connection to ZooKeeper is closed")
             if self._has_failed:
                 self._stop()
@@ -168,7 +172,7 @@ class _Session:
                     ",".join(map(str, settings.endpoints)),
                     timeout=self._ttl_s,
                     handler=_Handler(self),
-                    logger=_SILENT,
+                    logger=_SILENT_LOGGER,
                     randomize_hosts=False,
                     connection_retry={
                         "max_tries": -1,
@@ -185,10 +189,10 @@ class _Session:
 
     def connected(self) -> tuple[Any, _Link]:
         """Returns kazoo's client and its connection, or raises if the next attempt at one fails."""
-        client = self._started()
-        with self._news:
+        client = self._started_client()
+        with self._state_change:
             if not client.connected:
-                self._news.wait(self.handshake_timeout_s)
+                self._state_change.wait(self.handshake_timeout_s)
             link, problem = self.link, self._problem
         if client.connected and link is not None:
             self._identity = client.client_id or self._identity
@@ -197,9 +201,9 @@ class _Session:
             problem = UnavailableError(f"{link.endpoint}: timed out before a session began")
             if time.monotonic() - link.opened_s >= self.handshake_timeout_s * 0.9:
                 abort(link.socket)
-        raise problem or self._unresolved()
+        raise problem or self._resolution_error()
 
-    def _unresolved(self) -> UnavailableError:
+    def _resolution_error(self) -> UnavailableError:
         # kazoo skips a name that it cannot resolve, so ask again to learn the reason.
         for endpoint in self.settings.endpoints:
             try:
@@ -235,7 +239,7 @@ class _Session:
         """Returns our error for one of kazoo's."""
         where = self.link.endpoint if self.link else "ZooKeeper"
         name = type(error).__name__
-        if isinstance(error, _REFUSALS):
+        if isinstance(error, _REFUSAL_ERRORS):
             hint = "; check the user and the password" if "Auth" in name or "ACL" in name else ""
             return RefusedError(f"{where} refused access to {what} ({name}){hint}")
         if isinstance(error, exceptions.AuthFailedError | exceptions.SessionClosedRequireSaslError):
@@ -254,10 +258,12 @@ class _Session:
         with contextlib.ExitStack() as stack:
             if self._identity and link and not (client and client.connected):
                 (number, password), ttl_ms = self._identity, int(self._ttl_s * 1000)
-                resume = _RESUME.pack(_RESUME.size - 4, ttl_ms, number, len(password), password)
+                resume = _RESUME_REQUEST.pack(
+                    _RESUME_REQUEST.size - 4, ttl_ms, number, len(password), password
+                )
                 with contextlib.suppress(OSError):
                     other = open_socket(link.endpoint, settings.tls, settings.timeout_s)
-                    stack.enter_context(other).sendall(resume + _CLOSE)
+                    stack.enter_context(other).sendall(resume + _CLOSE_REQUEST)
             yield
 
     def _stop(self) -> None:
@@ -281,7 +287,7 @@ class _Session:
     def close(self) -> None:
         """Ends the session, and kazoo's threads."""
         with self._lock:
-            self._closed = True
+            self._is_closed = True
             self._stop()
 
 
@@ -339,12 +345,12 @@ class _ZooKeeperEntry(Entry):
         self.ahead = []
         self._service = service
         self._name = name
-        self._changed = changed
+        self._change_event = changed
         self._session = _Session(service.session.working_first(), service.ttl_s, changed.set)
         self._znode = f"{service.path}/{secrets.token_hex(16)}"
         self._may_exist = False
 
-    def _renewed(self, link: _Link, sent_s: float) -> None:
+    def _record_renewal(self, link: _Link, sent_s: float) -> None:
         if self._session.was_lost:
             # The znode may outlive its session for a while, but a new session does not renew it.
             raise KeyGoneError
@@ -367,9 +373,9 @@ class _ZooKeeperEntry(Entry):
         queue = self._service.queue(session)
         if znode not in queue:
             raise KeyGoneError
-        self._renewed(link, sent_s)
+        self._record_renewal(link, sent_s)
         self.ahead, self.token = list(queue)[: list(queue).index(znode)], queue[znode].token
-        self._changed.set()
+        self._change_event.set()
 
     def refresh(self) -> None:
         session = self._session
@@ -416,7 +422,7 @@ class _ZooKeeperEntry(Entry):
         _, link = self._session.connected()
         sent_s = time.monotonic()
         self._commit(self._session, self._znode, lambda transaction: None)
-        self._renewed(link, sent_s)
+        self._record_renewal(link, sent_s)
 
     def put(self, key: str, value: bytes) -> bool:
         session, paths = self._service.session, [key]
