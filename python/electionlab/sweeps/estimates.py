@@ -23,6 +23,8 @@ Array = npt.NDArray[Any]
 _RESAMPLES = 999
 #: With fewer trials, the bootstrap of a skewed measure covers the true value too rarely.
 _FEW_FOR_BOOTSTRAP = 500
+#: What a warning calls the time limit of a trial.
+HORIZON = "the experiment's horizon_ms"
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -95,7 +97,8 @@ class Estimate:
         return half / abs(self.value) if math.isfinite(half) and self.value else math.inf
 
     @property
-    def _sign(self) -> str:
+    def sign(self) -> str:
+        """The text that marks `value` as a bound: "> ", "< " or nothing."""
         return "> " if self.at_least else "< " if self.at_most else ""
 
     def text(self, unit: str = "") -> str:
@@ -103,12 +106,12 @@ class Estimate:
         if math.isnan(self.value):
             return "unknown"
         digits = f"{self.value:,.0f}" if abs(self.value) >= 100 else f"{self.value:.3g}"
-        return f"{self._sign}{digits} {unit}".rstrip()
+        return f"{self.sign}{digits} {unit}".rstrip()
 
     def __repr__(self) -> str:
         censored = f", {self.censored} censored" if self.censored else ""
         ends = f"[{self.low:.6g}, {self.high:.6g}]"
-        return f"{self._sign}{self.value:.6g} {ends} ({self.trials} trials{censored})"
+        return f"{self.sign}{self.value:.6g} {ends} ({self.trials} trials{censored})"
 
 
 def level_of(statistic: Any) -> float | None:
@@ -189,10 +192,33 @@ def estimate(
         figure = _share(values, censored, threshold)
     else:
         figure = _quantile(values, censored, level_of(statistic) or 0.5)
-    if values.size < given:
-        left_out = f"{given - values.size:,} of {given:,} trials have no value and are left out"
-        return with_warning(figure, left_out)
-    return figure
+    return with_warning(figure, _without_value(values.size, given))
+
+
+def bounded_mean(values: Array, most: float) -> Estimate:
+    """Estimates the mean of values from 0 to ``most``, such as shares of the time.
+
+    The interval stays in that range. NaN is treated as in `estimate`.
+    """
+    figure = estimate(values, "mean")
+    if not figure.trials:
+        return figure
+    known = np.clip(values[~np.isnan(values)], 0, most)
+    low, high = intervals.of_bounded_mean(known, 0, most) if known.size > 1 else (0.0, most)
+    figure = Estimate(figure.value, low, high, known.size, 0)
+    return with_warning(figure, _without_value(known.size, values.size))
+
+
+def rate(counts: Array, span: float) -> Estimate:
+    """Estimates a rate from the number of events in each trial, which lasted ``span``."""
+    value = float(counts.sum()) / (span * counts.size)
+    return Estimate(value, *intervals.of_rate(counts, span), counts.size, 0)
+
+
+def _without_value(known: int, given: int) -> str | None:
+    if known == given:
+        return None
+    return f"{given - known:,} of {given:,} trials have no value and are left out"
 
 
 def with_warning(figure: Estimate, warning: str | None) -> Estimate:
@@ -208,10 +234,7 @@ def _censored_estimate(
     """Returns an estimate that censored trials have widened, with a warning that says so."""
     count = int(np.count_nonzero(censored))
     effect = "the value is only a lower bound" if at_least else "the interval is open"
-    warning = (
-        f"{count:,} of {censored.size:,} trials reached the experiment's horizon_ms unfinished, so "
-        f"{effect}"
-    )
+    warning = f"{count:,} of {censored.size:,} trials reached {HORIZON} unfinished, so {effect}"
     return Estimate(value, low, high, censored.size, count, at_least, warning)
 
 

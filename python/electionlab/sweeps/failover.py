@@ -30,8 +30,8 @@ def simulate_failovers(
 ) -> tuple[NDArray[np.float64], tuple[int, ...]]:
     """Simulates trials in which the leader crashes at a random time.
 
-    Returns the downtime of each trial in ms, and the increase of the epoch number in each trial.
-    Trials that end without a leader are left out.
+    Returns the downtime of each trial in ms, and the increase of the epoch number in each failover
+    that finished. The downtime is infinite if a trial has no leader within 10 minutes.
     """
 
     def play(run: int) -> dict[str, float]:
@@ -47,16 +47,16 @@ def simulate_failovers(
         before = cluster.run_until_leader(600_000, agreed=True)
         cluster.run_for(settle_ms + moments.uniform(0, spread_ms))
         if not before or cluster.leader is None:
-            return {"took_ms": math.nan, "rise": math.nan}
+            return {"took_ms": math.inf, "rise": math.nan}
         epoch, crashed_ms = cluster.view(cluster.leader)[2], cluster.now
         if closes:
             cluster.command("leader", "CloseConnections")
         cluster.crash("leader")
         leader = cluster.run_until_leader(600_000)
         if not leader:
-            return {"took_ms": math.nan, "rise": math.nan}
+            return {"took_ms": math.inf, "rise": math.nan}
         return {"took_ms": leader.at_ms - crashed_ms, "rise": getattr(leader, "epoch", 0) - epoch}
 
     found = for_each_seed(play, trials, seed=seed)
-    known = ~np.isnan(found["took_ms"])
-    return found["took_ms"][known], tuple(found["rise"][known].astype(int).tolist())
+    finished = np.isfinite(found["took_ms"])
+    return found["took_ms"], tuple(found["rise"][finished].astype(int).tolist())

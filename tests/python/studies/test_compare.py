@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import copy
-import dataclasses
 import json
 import math
 import re
@@ -17,7 +15,6 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab import cli, compare
 from electionlab.studies import FAULTS, Comparison, comparable, requirements
-from electionlab.studies.comparison import measurement
 from electionlab.studies.comparison.costs import fitted_order, measure_election, orders_to_try
 from electionlab.studies.comparison.faults import FaultContext, cuts
 from electionlab.studies.comparison.run import FAMILIAR, share_text
@@ -72,10 +69,11 @@ def test_statistically_indistinguishable_orders_are_both_named() -> None:
 
 
 def test_fitting_an_order_needs_three_points() -> None:
-    assert fitted_order([3, 5, 7], [1.0, math.nan, 2.0])[0] == ""
+    assert fitted_order([3, 5], [1.0, 2.0])[0] == ""
+    assert fitted_order([3, 5, 7, 9], [4.0, 8.0, 12.0, math.nan])[0] == ""  # one is unknown
     assert fitted_order([3, 5, 7], [9.0, 5.0, 1.0])[0] == ""  # it shrinks
     assert str(fitted_order([3, 5, 7], [9.0, 5.0, 1.0])) == "unknown"
-    found = fitted_order([3, 5, 7, 9], [4.0, math.nan, 12.0, 16.0])
+    found = fitted_order([3, 5, 7, 9], [4.0, 8.0, 12.0, 16.0])
     assert found[:3] == ("n", pytest.approx(2.0), pytest.approx(-2.0))
 
 
@@ -302,7 +300,7 @@ def test_the_requirements_report_shows_more_split_brain_in_bully_than_in_raft() 
         known = frame.dropna(subset=["low"])
         assert (known.low <= known.value).all()
         assert (known.value <= known.high).all()
-        assert (frame.runs[frame.value.notna()] == 20).all()
+        assert (frame.trials[frame.value.notna()] == 20).all()
 
 
 def test_the_requirements_report_does_not_depend_on_the_number_of_threads() -> None:
@@ -319,13 +317,12 @@ def test_the_requirements_report_accepts_custom_faults() -> None:
     }
     report = requirements(el.Raft(3), lossy, runs=3, seconds=2, patience_s=2)
     frame = report.to_frame()[report.to_frame().fault == "lossy"].set_index("measure")
-    assert frame.runs["recovery_ms"] == 0
-    assert frame.failed["recovery_ms"] == 3
+    assert frame.trials["recovery_ms"] == frame.censored["recovery_ms"] == 3
     assert frame.value["runs_that_agree_again"] == 0
     assert frame.value["time_led"] == 0
-    assert math.isnan(frame.value["recovery_ms"])
+    assert (frame.value["recovery_ms"], frame.at_least["recovery_ms"]) == (2000, True)
     assert "lossy" in str(report)
-    assert "none" in str(report)
+    assert "> 2000 [0, inf] (3 of 3 unfinished)" in str(report)
 
 
 def test_network_and_machine_apply_unless_the_fault_overrides_them() -> None:
@@ -422,7 +419,7 @@ def test_bad_requirements_arguments_are_refused(arguments: dict[str, Any], said:
 def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comparison) -> None:
     frame = three.to_frame()
     assert set(frame.protocol) == {"raft", "bully", "le_lann"}
-    assert (frame.runs[frame.value.notna()] > 0).all()
+    assert (frame.trials[frame.value.notna()] > 0).all()
     assert (frame.seed == 1).all()
     known = frame.dropna(subset=["value", "low"])
     assert (known.low <= known.value + 1e-9).all()
@@ -536,24 +533,46 @@ def test_the_plot_shows_every_protocol(three: Comparison) -> None:
     plt.close("all")
 
 
-@pytest.mark.slow
-def test_the_plot_keeps_a_protocol_whose_failovers_never_finish(three: Comparison) -> None:
+@pytest.fixture(scope="module")
+def stuck() -> Comparison:
+    """A Raft that works, a Bully that never notices a crash, and a Raft that never starts."""
+    protocols = [
+        el.Raft(3, election_timeout_ms=(3000, 6000), heartbeat_interval_ms=1000),
+        el.Bully(3, leader_timeout_ms=1e6, heartbeat_interval_ms=1e4),
+        el.Raft(3, election_timeout_ms=(1e5, 2e5), heartbeat_interval_ms=1e4),
+    ]
+    return compare(protocols, timeout_ms=400, runs=2, trials=7, hours=1)
+
+
+def test_a_failover_that_does_not_finish_is_a_lower_bound(stuck: Comparison) -> None:
+    works, deaf, unstarted = stuck.protocols
+    assert not stuck.measurement(works, "downtime_ms_p50").at_least
+    downtime = stuck.measurement(deaf, "downtime_ms_p50")
+    assert (downtime.value, downtime.at_least, downtime.censored) == (200 * 400, True, 7)
+    assert stuck.measurement(unstarted, "first_ms_p50").text("ms") == "> 80,000 ms"
+    for name in (deaf, unstarted):
+        row = stuck.table().loc[name]
+        for column in ("messages per election", "detection ms", "election ms", "downtime ms"):
+            assert all(part.startswith("> ") for part in row[column].split(" / ")), column
+        assert "7 of 7 failovers" in row["unfinished runs"]
+
+
+def test_a_lower_bound_never_wins_a_ranking(stuck: Comparison) -> None:
     import matplotlib.pyplot as plt
 
-    stuck = copy.copy(three)
-    stuck.measurements = [
-        dataclasses.replace(one, value=math.nan, runs=0, failed=7)
-        if one.protocol == "bully" and one.measure.startswith(("downtime", "failover_messages"))
-        else one
-        for one in three.measurements
-    ]
-    stuck._by_key = dict(zip(three._by_key, stuck.measurements, strict=True))
     _, downtime, cost = stuck.plot()
     for ax in (downtime, cost):
-        assert ax.get_yticklabels()[-1].get_text() == "bully"
-        assert sum("7 of 7" in text.get_text() for text in ax.texts) == 1
-        assert "1 of " in ax.get_title(loc="left")
+        assert ax.get_yticklabels()[0].get_text() == stuck.protocols[0]
+        assert sum("7 of 7" in t.get_text() and "> " in t.get_text() for t in ax.texts) == 2
+        assert "2 of 3" in ax.get_title(loc="left")
+    assert len(downtime.lines[0].get_xdata()) == 1
     plt.close("all")
+
+
+def test_a_measure_that_does_not_apply_is_not_censored(three: Comparison) -> None:
+    for measure in ("downtime_ms_p50", "failover_messages"):
+        one = three.measurement("le_lann", measure)
+        assert (str(one), one.censored, one.at_least) == ("does not apply", 0, False)
 
 
 @pytest.mark.parametrize(
@@ -672,9 +691,19 @@ def test_a_small_share_is_not_printed_as_zero(share: float, text: str) -> None:
     assert share_text(share) == text
 
 
-def test_the_intervals_of_a_comparison_allow_for_unfinished_runs() -> None:
-    finished = [float(k) for k in range(1, 21)]
-    assert measurement.quantile(finished, 0.5)[1:3] == (6, 15)
-    assert measurement.quantile(finished + [math.nan] * 20, 0.5)[1:] == (6, math.inf, 20, 20)
-    assert measurement.cost([*finished, math.nan], 0)[2] == math.inf
-    assert measurement.mean([0.0] * 20, 0, 1)[2] > 0.1
+@pytest.mark.parametrize("patience_ms", [60, 150, 1000])
+def test_the_recovery_time_counts_unfinished_runs_as_the_slowest(patience_ms: int) -> None:
+    raft = el.Raft(5, election_timeout_ms=(150, 160))
+    crash = {"initial_leader": 1, "actions": [el.actions.at(900, el.actions.crash("leader"))]}
+    times = []
+    for seed in range(1, 42):
+        cluster = el.Cluster(raft, network=el.Network(one_way_delay_ms=(5, 10)), seed=seed, **crash)
+        cluster.run(until=1000)
+        cluster.restart(1)
+        finished = cluster.run_until_leader(patience_ms, agreed=True)
+        times.append(cluster.now - 1000 if finished else math.inf)
+    median = sorted(times)[20]
+    report = requirements(raft, {"crash": crash}, runs=41, seconds=1, patience_s=patience_ms / 1000)
+    (found,) = (one for one in report.measurements if one.measure == "recovery_ms")
+    assert (found.trials, found.censored) == (41, times.count(math.inf))
+    assert (found.value, found.at_least) == (min(median, patience_ms), median == math.inf)

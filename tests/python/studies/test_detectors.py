@@ -345,7 +345,6 @@ def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) ->
 def test_the_plot_marks_points_with_undetected_crashes(curve: el.studies.DetectorCurve) -> None:
     figures = curve.figures.copy()
     figures.loc[[0, 1], "undetected"] = 3
-    figures.loc[1, ["detection_ms", "detection_low_ms", "detection_high_ms"]] = np.nan
     ax = dataclasses.replace(curve, figures=figures).plot(ax=plt.figure().add_subplot())
     arrows = [line for line in ax.lines if line.get_gid() == "lower-bound"]
     assert len(arrows) == 2
@@ -416,6 +415,9 @@ def test_undetected_crashes_make_the_detection_time_a_lower_bound() -> None:
     curve = detector_curve({"fixed": [300]}, trials=40, observe_ms=5000, horizon_ms=270, seed=1)
     line = curve.figures.iloc[0]
     assert 0 < line["undetected"] < 40
-    assert line["detection_high_ms"] == line["detection_max_ms"] == math.inf
+    assert line["detection_high_ms"] == math.inf
+    assert (line["detection_max_ms"], line["detection_max_at_least"]) == (270, True)
+    assert line["detection_ms"] > 270 * line["undetected"] / 40
+    assert "> 270.0" in str(curve)
     assert f"> {line['detection_ms']:.1f}" in str(curve)
     curve.plot()

@@ -99,8 +99,10 @@ def test_equal_timeouts_find_no_leader_within_10_s() -> None:
     line = result.summary().to_dict("records")[0]
     assert line["censored"] == 1.0
     assert line["ks"] == pytest.approx(0.99)  # the last quantile that is drawn
-    for name in ("mean_ms", "min_ms", "p50_ms", "p99_ms", "max_ms"):
-        assert math.isnan(line[name]), name
+    for name in ("mean", "min", "p50", "p99", "max"):
+        assert (line[f"{name}_ms"], line[f"{name}_at_least"]) == (10_000, True), name
+    assert str(result).count("> 10,000.0") == 4
+    assert result._repr_html_().count("&gt; 10,000.0") == 5
     assert "100.0 %" in str(result)
 
 
@@ -179,7 +181,8 @@ def test_summary_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
     known = fig16.published()
     for curve, times in fitted.downtime_ms.items():
         line, beside = table.loc[curve], known[curve]
-        ended = np.sort(times[~np.isnan(times)])
+        ended = np.sort(np.nan_to_num(times, nan=fig16.HORIZON_MS))
+        assert line["mean_at_least"] == line["max_at_least"] == np.isnan(times).any()
         assert line["trials"] == times.size == 1000
         assert line["mean_ms"] == pytest.approx(ended.mean())
         assert (line["min_ms"], line["max_ms"]) == (ended[0], ended[-1])

@@ -662,7 +662,9 @@ def _play_duel(seed: int, runs: int) -> Findings:
         decided = [first for first in times[label] if not math.isnan(first)]
         facts[f"{label}_ballots"] = clusters[label].metrics["epochs_with_candidates"]
         facts[f"{label}_runs_decided"] = len(decided)
-        facts[f"{label}_decided_median_ms"] = median(decided) if decided else "never"
+        # A run that has not decided counts as the slowest.
+        typical = median([math.inf if math.isnan(first) else first for first in times[label]])
+        facts[f"{label}_decided_median_ms"] = "never" if math.isinf(typical) else typical
     return findings(
         facts,
         clusters,

@@ -19,7 +19,8 @@ from electionlab.studies.comparison.settings import DELAY_MS, UNPOLLED, Subject
 class Election:
     """The measurements of one run that has a cold start, an idle period and a failover.
 
-    A value is NaN if the run ended before that value could be measured.
+    A value is NaN if it does not apply, such as the downtime of a protocol that elects only once,
+    or the idle load of a cluster that never became idle.
 
     Attributes:
         first_ms: From the cold start until all agree.
@@ -30,6 +31,8 @@ class Election:
         downtime_ms: From the crash until all agree.
         leader_share: The leader's share of all sends and deliveries while the cluster is idle.
         quiet_per_s: The number of messages per second while the cluster is idle.
+        censored: The names of the values that are only lower bounds, because the run did not finish
+            in time. If there was no leader to crash, the failover's values are bounds of 0.
     """
 
     first_ms: float = math.nan
@@ -40,6 +43,26 @@ class Election:
     downtime_ms: float = math.nan
     leader_share: float = math.nan
     quiet_per_s: float = math.nan
+    censored: frozenset[str] = frozenset()
+
+    def row(self) -> dict[str, float]:
+        """Returns each value, and beside it a flag ``{name}_censored``."""
+        values = {name: value for name, value in vars(self).items() if name != "censored"}
+        return values | {f"{name}_censored": name in self.censored for name in values}
+
+
+@dataclasses.dataclass(frozen=True)
+class Failover:
+    """The messages and the phases of one failover, as in `Election`.
+
+    The defaults describe a failover that could not begin.
+    """
+
+    messages: float = 0.0
+    detection_ms: float = 0.0
+    election_ms: float = 0.0
+    downtime_ms: float = 0.0
+    censored: frozenset[str] = frozenset({"messages", "detection_ms", "election_ms", "downtime_ms"})
 
 
 def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Election:
@@ -48,9 +71,14 @@ def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int
     cluster = Cluster(
         subject.make(nodes, seed), network=subject.network, seed=seed, record=fails_over
     )
-    if not cluster.run_until_leader(patience_ms, agreed=True):
-        return Election()
-    first = {"first_ms": cluster.now, "first_messages": cluster.metrics["messages"]["sent"]}
+    agreed = cluster.run_until_leader(patience_ms, agreed=True)
+    first: dict[str, Any] = {
+        "first_ms": cluster.now if agreed else patience_ms,
+        "first_messages": cluster.metrics["messages"]["sent"],
+    }
+    if not agreed:
+        stuck = Election(**first, **vars(Failover())) if fails_over else Election(**first)
+        return dataclasses.replace(stuck, censored=stuck.censored.union(first))
     cluster.run_for(3 * subject.timeout_ms)
     before, begin = cluster.metrics["messages"], cluster.now
     cluster.run_for(6 * subject.timeout_ms)
@@ -63,76 +91,63 @@ def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int
             for a, b in zip(before["by_node"], after["by_node"], strict=True)
         ]
         first["leader_share"] = handled[cluster.labels.index(cluster.leader)] / sum(handled)
-    if not fails_over or cluster.leader is None:
+    if not fails_over:
         return Election(**first)
-    cluster.run_for(_moment(subject, seed))
+    cluster.run_for(_crash_delay_ms(subject, seed))
     failover = _crash_leader(cluster, patience_ms, agreed=True)
-    if failover is None:
-        return Election(**first)
     if subject.label in UNPOLLED:
-        messages = _unpolled_messages(subject, nodes, patience_ms, seed)
-    else:
-        messages = sum(failover.caused.values())
-    return Election(
-        **first,
-        messages=messages,
-        detection_ms=failover.detection_ms,
-        election_ms=failover.election_ms,
-        downtime_ms=failover.downtime_ms,
-    )
+        unpolled = _unpolled_failover(subject, nodes, patience_ms, seed)
+        censored = failover.censored | (unpolled.censored & {"messages"})
+        failover = dataclasses.replace(failover, messages=unpolled.messages, censored=censored)
+    return Election(**first, **vars(failover))
 
 
-def _moment(subject: Subject, seed: int) -> float:
+def _crash_delay_ms(subject: Subject, seed: int) -> float:
     return float(np.random.default_rng(seed).uniform(0, subject.timeout_ms))
 
 
-def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: int) -> float:
-    """Counts the messages of a failover while the protocol's periodic polling is off.
+def _unpolled_failover(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Failover:
+    """Measures a failover while the protocol's periodic polling is off.
 
-    Counting ends at the election instead of at agreement, because without polling some nodes never
-    learn who the new leader is.
+    It ends at the election instead of at agreement, because without polling some nodes never learn
+    who the new leader is.
     """
     protocol = subject.make(nodes, seed, **UNPOLLED[subject.label])
     cluster = Cluster(protocol, network=subject.network, seed=seed)
     if not cluster.run_until_leader(patience_ms):
-        return math.nan
-    cluster.run_for(3 * subject.timeout_ms + _moment(subject, seed))
-    failover = _crash_leader(cluster, patience_ms, agreed=False)
-    return math.nan if failover is None else sum(failover.caused.values())
+        return Failover()
+    cluster.run_for(3 * subject.timeout_ms + _crash_delay_ms(subject, seed))
+    return _crash_leader(cluster, patience_ms, agreed=False)
 
 
-@dataclasses.dataclass(frozen=True)
-class Failover:
-    """The measurements of one failover: its messages by kind, and the duration of each phase."""
-
-    caused: dict[str, int]
-    detection_ms: float
-    election_ms: float
-    downtime_ms: float
-
-
-def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Failover | None:
-    """Crashes the leader and measures the failover. Returns None if it does not finish in time."""
+def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Failover:
+    """Crashes the leader, and measures the failover for at most ``patience_ms``."""
     leader, crashed, known = cluster.leader, cluster.now, len(cluster.metrics["failovers"])
     if leader is None:
-        return None
+        return Failover()
     baseline = cluster.fork()
     cluster.crash(leader)
-    if not cluster.run_until_leader(patience_ms, agreed=agreed):
-        return None
-    downtime_ms = cluster.now - crashed
+    finished = bool(cluster.run_until_leader(patience_ms, agreed=agreed))
+    downtime_ms = cluster.now - crashed if finished else patience_ms
     # If the nodes already agree on the leader, the failover is over, so handle only the remaining
     # events of this instant. Otherwise run for ten more message delays, so that the messages in
     # flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
-    elected_ms = crashed + entry["elected_ms"]
+    censored = set() if finished else {"messages", "downtime_ms"}
+    censored |= {phase for phase in ("detection_ms", "election_ms") if entry[phase] is None}
+    # A phase that has not ended has lasted until now.
+    detection_ms, elected_ms = (
+        downtime_ms if entry[stage] is None else entry[stage]
+        for stage in ("detection_ms", "elected_ms")
+    )
     return Failover(
-        caused(cluster, baseline, leader, crashed, elected_ms),
-        _number(entry["detection_ms"]),
-        _number(entry["election_ms"]),
+        sum(caused(cluster, baseline, leader, crashed, crashed + elected_ms).values()),
+        detection_ms,
+        elected_ms - detection_ms,
         downtime_ms,
+        frozenset(censored),
     )
 
 
@@ -189,13 +204,12 @@ def first_messages(
 ) -> dict[str, float]:
     """Counts the messages that a new cluster sends until all its nodes agree on a leader.
 
-    The count is NaN if the nodes do not agree within ``patience_ms``.
+    The count is censored if the nodes do not agree within ``patience_ms``.
     """
     protocol = subject.make(nodes, seed, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
-    if not cluster.run_until_leader(patience_ms, agreed=True):
-        return {"sent": math.nan}
-    return {"sent": cluster.metrics["messages"]["sent"]}
+    agreed = cluster.run_until_leader(patience_ms, agreed=True)
+    return {"sent": cluster.metrics["messages"]["sent"], "sent_censored": not agreed}
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:
@@ -212,10 +226,6 @@ def orders_to_try(nodes: int) -> list[list[int]]:
     folded = [place + 1 for place in places if place < nodes]
     ascending = list(range(1, nodes + 1))
     return [ascending[::-1], folded, folded[::-1], ascending]
-
-
-def _number(value: float | None) -> float:
-    return math.nan if value is None else float(value)
 
 
 #: The functions f(n) that are fitted to the measured cost of an election with n nodes. The keys are
@@ -272,18 +282,17 @@ def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
 
     Args:
         sizes: Cluster sizes n, three or more.
-        costs: The mean cost at each; NaN entries are left out.
+        costs: The mean cost at each, or NaN where it is unknown.
 
     Returns:
         The best order and those that fit about as well. A cost that varies by at most 5 %, or half
-        a message, counts as constant. The order is "" if there are fewer than three values, or if
-        the cost decreases.
+        a message, counts as constant. The order is "" if there are fewer than three values, if
+        one is unknown, or if the cost decreases.
     """
     nothing = Growth("", math.nan, math.nan, ())
-    pairs = [(n, c) for n, c in zip(sizes, costs, strict=True) if not math.isnan(c)]
-    if len(pairs) < 3:
+    n, cost = np.asarray(sizes, dtype=float), np.asarray(costs, dtype=float)
+    if cost.size < 3 or np.isnan(cost).any():
         return nothing
-    n, cost = (np.asarray(column, dtype=float) for column in zip(*pairs, strict=True))
     mean = float(cost.mean())
     if float(np.ptp(cost)) <= max(0.05 * float(np.abs(cost).mean()), 0.5):
         return Growth("1", mean, 0.0, (("1", mean),))

@@ -1,30 +1,36 @@
-"""Measured values with their confidence intervals."""
+"""An estimate of one measure, with the protocol and the fault that it belongs to."""
 
 from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any
-
-import numpy as np
-import numpy.typing as npt
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from electionlab._util.optional import require
-from electionlab.sweeps import intervals
+from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.estimates import HORIZON, Estimate, Statistic, estimate
 
 if TYPE_CHECKING:
     import pandas as pd
 
+#: The estimate of a measure that does not apply, such as the downtime of a ring that elects once.
+NOT_APPLICABLE = Estimate(math.nan, math.nan, math.nan, 0, 0)
 
-#: A statistic as a tuple. It holds the estimate, its lower and upper limits, and the numbers of
-#: runs that did and did not produce a value.
-Estimate = tuple[float, float, float, int, int]
+_COLUMNS = (
+    "protocol", "requirement", "measure", "fault", "nodes", "value", "at_least", "low", "high",
+    "trials", "censored", "warning", "seed",
+)  # fmt: skip
 
 
-@dataclasses.dataclass(frozen=True)
-class Measurement:
-    """One measured value, and how it was obtained.
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Measurement(Estimate):
+    """An `electionlab.sweeps.Estimate` of one measure, in which each run is a trial.
+
+    A run that did not finish in time is ``censored``, and counts with what it had reached by then.
+    If such runs could change ``value``, it is only a lower bound, and ``at_least`` is true.
+    ``value`` is NaN only if the measure does not apply. ``low`` and ``high`` are NaN if there is no
+    interval, as for a cost that was the same in all runs.
 
     Attributes:
         protocol: The name of the protocol.
@@ -32,13 +38,6 @@ class Measurement:
         measure: The name of the measure, including its unit.
         fault: The name of the fault, or "" for none.
         nodes: The cluster size.
-        value: The value, or NaN if there is none.
-        low: Lower end of the 95 % confidence interval. For a time, it is 0 if the runs are too
-            few. It is NaN if there is no interval, as for a cost that was the same in all runs.
-        high: Upper end of the 95 % confidence interval, or inf or NaN. It allows for runs that did
-            not finish, which ``value`` leaves out.
-        runs: The number of runs that produced a value.
-        failed: The number of further runs that produced none.
         seed: The seed of the first run. The other runs use the following seeds.
     """
 
@@ -47,20 +46,20 @@ class Measurement:
     measure: str
     fault: str
     nodes: int
-    value: float
-    low: float
-    high: float
-    runs: int
-    failed: int
     seed: int
+
+    @property
+    def unfinished(self) -> str:
+        """A text such as "3 of 100 unfinished", or "" if every run finished."""
+        return f"{self.censored} of {self.trials} unfinished" if self.censored else ""
 
     def __str__(self) -> str:
         if math.isnan(self.value):
-            return "none"
-        text = f"{self.value:.4g}"
+            return "does not apply"
+        text = f"{self.sign}{self.value:.4g}"
         if not math.isnan(self.low):
             text += f" [{self.low:.4g}, {self.high:.4g}]"
-        return text + (f" ({self.failed} runs without a value)" if self.failed else "")
+        return f"{text} ({self.unfinished})" if self.censored else text
 
 
 def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
@@ -68,62 +67,23 @@ def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
     require("pandas")
     import pandas as pd
 
-    return pd.DataFrame([vars(one) for one in measurements])
+    return pd.DataFrame([vars(one) for one in measurements], columns=list(_COLUMNS))
 
 
-def share(hits: npt.NDArray[Any]) -> Estimate:
-    """Returns the share of runs for which ``hits`` is true, with its confidence interval."""
-    count, runs = int(np.count_nonzero(hits)), len(hits)
-    return (count / runs, *intervals.of_share(count, runs), runs, 0)
+def estimate_column(found: Columns, measure: str, statistic: Statistic) -> Estimate:
+    """Estimates a statistic of a time or a cost.
 
-
-def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Estimate:
-    """Returns the mean and its confidence interval, ignoring NaN.
-
-    All values are known to lie between ``low`` and ``high``.
+    The column ``{measure}_censored``, if there is one, marks the runs that did not finish.
     """
-    known, failed = _known(values)
-    value = float(known.mean()) if known.size else math.nan
-    if math.isinf(high) and known.size and known.min() == known.max():
-        ends = math.nan, math.nan
-    elif math.isinf(low):
-        ends = intervals.of_mean(known)
-    else:
-        ends = intervals.of_bounded_mean(np.clip(known, low, high), low, high)
-    return (value, *ends, known.size, failed)
-
-
-def cost(values: Iterable[float], low: float = -math.inf) -> Estimate:
-    """Like `mean`, but NaN is an unfinished run, whose cost has no upper limit."""
-    value, least, most, runs, failed = mean(values, low)
-    if runs and failed:
-        least, most = low if math.isnan(least) else least, math.inf
-    return value, least, most, runs, failed
-
-
-def quantile(values: Iterable[float], level: float) -> Estimate:
-    """Returns a quantile of the finished runs' times, and its confidence interval.
-
-    NaN is an unfinished run, which the upper limit counts as the slowest.
-    """
-    known, failed = _known(values)
-    if not known.size:
-        return math.nan, math.nan, math.nan, 0, failed
-    low, _ = intervals.of_quantile(known, level)
-    _, high = intervals.of_quantile(np.append(known, [math.inf] * failed), level)
-    return float(np.quantile(known, level)), max(low, 0.0), high, known.size, failed
-
-
-def per_hour(counts: npt.NDArray[Any], hours: float) -> Estimate:
-    """Returns the rate of events per hour, with its confidence interval.
-
-    ``counts`` has the number of events in each run, and each run lasted ``hours``.
-    """
-    value = float(counts.sum()) / (hours * len(counts))
-    return (value, *intervals.of_rate(counts, hours), len(counts), 0)
-
-
-def _known(values: Iterable[float]) -> tuple[npt.NDArray[np.float64], int]:
-    every = np.asarray(list(values), dtype=np.float64)
-    known = every[~np.isnan(every)]
-    return known, int(every.size - known.size)
+    values, flags = found[measure], found.get(f"{measure}_censored")
+    figure = estimate(values, statistic, censored=None if flags is None else flags > 0)
+    if not figure.trials:
+        return NOT_APPLICABLE
+    low, high = figure.low, figure.high
+    if statistic != "mean":
+        low = max(low, 0.0)
+    elif not figure.censored and values.min() == values.max():
+        # Most costs are exact counts, so equal runs give no scale for an interval.
+        low = high = math.nan
+    warning = figure.warning and figure.warning.replace(HORIZON, "the time limit")
+    return dataclasses.replace(figure, low=low, high=high, warning=warning)

@@ -140,34 +140,36 @@ def _percent(share: float, ever: bool) -> str:
 def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
     """Draws the time from a leader's crash until all nodes agree, fastest protocol first.
 
-    If some runs found no new leader in time, the times of the others are lower bounds. An arrow and
-    the number of those runs mark such a protocol.
+    A bar ends at a lower bound if too many runs found no new leader in time. If even the median is
+    only a bound, an arrow replaces its dot, and the protocol comes last.
     """
     found = {
         name: [result.measurement(name, f"downtime_ms_{q}") for q in ("p50", "p05", "p95")]
         for name in result.protocols
         if result.fails_over(name)
     }
-    names = sorted(found, key=lambda name: np.nan_to_num(found[name][0].value, nan=math.inf))
+    names = sorted(found, key=lambda name: _rank(found[name][0]))
     ax = _rows(ax, names)
     if not names:
         return ax
     median, low, high = np.array([[one.value for one in found[name]] for name in names]).T
     ax.hlines(range(len(names)), low, high, color=_PALE, linewidth=7)
-    ax.plot(median, range(len(names)), "o", color=_DARK)
+    is_bound = np.array([found[name][0].at_least for name in names])
+    ax.plot(median[~is_bound], np.flatnonzero(~is_bound), "o", color=_DARK)
+    ax.plot(median[is_bound], np.flatnonzero(is_bound), color=_DARK, **charts.arrow("right"))
     ax.axvline(result.timeout_ms, color=style.BLACK, linestyle=":", linewidth=1.2)
     if charts.is_log(None, [*median, *high]):
         charts.set_log_scale(ax, "x", [*low, *high])
     else:
         ax.set_xlim(left=0)
-    cut = [row for row, name in enumerate(names) if found[name][0].failed]
+    cut = [row for row, name in enumerate(names) if found[name][0].censored]
     for row in cut:
         one = found[names[row]][0]
         style.write(
             ax,
             1.0,
             row,
-            f"→ {one.failed} of {one.failed + one.runs} unfinished",
+            f"→ {one.unfinished}" + (f", median {one.text('ms')}" if one.at_least else ""),
             va="center",
             transform=ax.get_yaxis_transform(),
             gid="lower-bound",
@@ -176,7 +178,7 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
     ax.grid(axis="y", color=style.LIGHT, linewidth=0.5)
     ax.set_axisbelow(True)
     title = f"In {len(cut)} of {len(names)} protocols, some failovers did not finish"
-    if (complete := np.delete(median, cut) / result.timeout_ms).size:
+    if (complete := median[~is_bound] / result.timeout_ms).size:
         ratios = " to ".join(dict.fromkeys(f"{complete[k]:.2g}" for k in (0, -1)))
         typical = f"A typical failover takes {ratios} times the timeout (dotted line)"
         title = f"{typical}.\n{title}" if cut else typical
@@ -204,7 +206,7 @@ def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None 
             costs.setdefault(one.protocol, {})[one.nodes] = one
     nodes = min((max(by_size) for by_size in costs.values()), default=0)
     found = {name: by_size[nodes] for name, by_size in costs.items() if nodes in by_size}
-    names = sorted(found, key=lambda name: np.nan_to_num(found[name].value, nan=math.inf))
+    names = sorted(found, key=lambda name: _rank(found[name]))
     ax = _rows(ax, names)
     if not names:
         return ax
@@ -215,9 +217,9 @@ def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None 
     ax.bar_label(bars, labels, padding=4, fontsize=style.FONT_SIZE)
     ax.set_xlim(0, 1.35 * max(values.max(), 1))
     ax.set_xticks([])
-    complete = [name for name in names if not found[name].failed]
+    complete = [name for name in names if not found[name].at_least]
     ends = dict.fromkeys(f"{_cost(found[n])} ({n})" for n in complete[:1] + complete[-1:])
-    lines = [f"With {nodes} nodes, an election costs {' to '.join(ends)} messages"] * bool(ends)
+    lines = [f"With {nodes} nodes, an election costs {' to '.join(ends)} messages"] if ends else []
     if cut := len(names) - len(complete):
         lines.append(f"In {cut} of {len(names)} protocols, some elections did not finish")
     style.write_title(
@@ -229,11 +231,14 @@ def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None 
     return ax
 
 
+def _rank(one: Measurement) -> tuple[bool, float]:
+    """Sorts by value, but puts lower bounds last, because their true values may be the largest."""
+    return one.at_least, one.value
+
+
 def _cost(one: Measurement) -> str:
-    unfinished = f"{one.failed} of {one.failed + one.runs} unfinished"
-    if math.isnan(one.value):
-        return unfinished
-    return f"{max(one.value, 0.0):,.0f}" + f", but {unfinished}" * bool(one.failed)
+    text = f"{one.sign}{max(one.value, 0.0):,.0f}"
+    return f"{text} ({one.unfinished})" if one.censored else text
 
 
 def _growth(order: str) -> str:

@@ -161,7 +161,8 @@ class Comparison:
     def table(self) -> pd.DataFrame:
         """Returns one row per protocol, with rounded values and 95 % intervals in brackets.
 
-        Use `to_frame` for the exact values.
+        A value after ">" is a lower bound, because runs did not finish. Use `to_frame` for the
+        exact values.
         """
         require("pandas")
         import pandas as pd
@@ -201,7 +202,7 @@ class Comparison:
                 row["unexplained changes/h"] = _compact(
                     self.measurement(name, "unexplained_changes_per_h", "hour")
                 )
-            row["unfinished runs"] = self._failed(name)
+            row["unfinished runs"] = self._unfinished_text(name)
             rows.append(row)
         return pd.DataFrame(rows).set_index("protocol")
 
@@ -219,18 +220,19 @@ class Comparison:
                 return f"{words} {_compact(found)}, {self.other_orders[protocol]}"
         return ""
 
-    def _failed(self, protocol: str) -> str:
+    def _unfinished_text(self, protocol: str) -> str:
         """Returns a text that says how many elections and failovers timed out.
 
         Only the runs without faults (apart from the leader's crash) are counted.
         """
-        measures = ["first_messages"] + ["failover_messages"] * self.fails_over(protocol)
-        failed = [
-            f"{one.failed} of {one.runs + one.failed} {words}"
-            for measure, words in zip(measures, ("elections", "failovers"), strict=False)
-            if (one := self.measurement(protocol, measure)).failed
-        ]
-        return ", ".join(failed)
+        measures = {"elections": "first_messages"}
+        if self.fails_over(protocol):
+            measures["failovers"] = "failover_messages"
+        return ", ".join(
+            f"{one.censored} of {one.trials} {words}"
+            for words, measure in measures.items()
+            if (one := self.measurement(protocol, measure)).censored
+        )
 
     def familiar(self) -> pd.DataFrame:
         """Returns a table that compares the protocols' textbook ratings with the measured values.
@@ -291,7 +293,7 @@ def _compact(one: Measurement) -> str:
     """Formats a measurement with three digits, followed by its interval if that is known."""
     if math.isnan(one.value):
         return "none"
-    text = _short(one.value)
+    text = one.sign + _short(one.value)
     return text if math.isnan(one.low) else f"{text} [{_short(one.low)}, {_short(one.high)}]"
 
 

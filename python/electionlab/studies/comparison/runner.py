@@ -7,8 +7,6 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import numpy as np
-
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Resource
 from electionlab.model.user_protocol import UserProtocol
@@ -21,10 +19,11 @@ from electionlab.studies.comparison.costs import (
     orders_to_try,
 )
 from electionlab.studies.comparison.faults import FAULTS, FaultContext, hour
-from electionlab.studies.comparison.measurement import Estimate, Measurement, cost, mean, quantile
+from electionlab.studies.comparison.measurement import Measurement, estimate_column
 from electionlab.studies.comparison.selection import ending, ending_estimates, estimates_of, trial
 from electionlab.studies.comparison.settings import Subject, actors_of, labels_of
 from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.estimates import Estimate, bounded_mean
 from electionlab.sweeps.run import for_each_seed
 
 #: The cluster sizes at which the cost of an election is measured.
@@ -96,13 +95,23 @@ class ProtocolBenchmark:
     ) -> None:
         nodes, seed = n or self._plan.nodes, self._plan.seed
         self.found += [
-            Measurement(self.subject.label, about, measure, fault, nodes, *figure, seed)
+            Measurement(
+                **vars(figure),
+                protocol=self.subject.label,
+                requirement=about,
+                measure=measure,
+                fault=fault,
+                nodes=nodes,
+                seed=seed,
+            )
             for (about, measure), figure in figures.items()
         ]
 
     def _growth(self, measure: str) -> Growth:
-        points = [(one.nodes, one.value) for one in self.found if one.measure == measure]
-        return fitted_order([n for n, _ in points], [value for _, value in points])
+        points = [one for one in self.found if one.measure == measure]
+        # A lower bound does not say how the cost grows.
+        costs = [math.nan if one.at_least else one.value for one in points]
+        return fitted_order([one.nodes for one in points], costs)
 
     def _sizes(self) -> list[int]:
         if self.subject.given is not None:
@@ -117,18 +126,18 @@ class ProtocolBenchmark:
             if n != self._plan.nodes:
                 trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
             found = self._each(
-                lambda seed, n=n: vars(measure_election(self.subject, n, patience_ms, seed)),  # type: ignore[misc]
+                lambda seed, n=n: measure_election(self.subject, n, patience_ms, seed).row(),  # type: ignore[misc]
                 self._plan.trials if n == self._plan.nodes else trials,
             )
             figures = {
-                ("cost", "first_messages"): cost(found["first_messages"], 0),
-                ("cost", "failover_messages"): cost(found["messages"]),
-                ("cost", "leader_share"): mean(found["leader_share"], 0, 1),
-                ("cost", "quiet_messages_per_s"): mean(found["quiet_per_s"], 0),
+                ("cost", "first_messages"): estimate_column(found, "first_messages", "mean"),
+                ("cost", "failover_messages"): estimate_column(found, "messages", "mean"),
+                ("cost", "leader_share"): bounded_mean(found["leader_share"], 1),
+                ("cost", "quiet_messages_per_s"): estimate_column(found, "quiet_per_s", "mean"),
             }
             for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
                 for key in ("first_ms", "detection_ms", "election_ms", "downtime_ms"):
-                    figures["speed", f"{key}_{label}"] = quantile(found[key], level)
+                    figures["speed", f"{key}_{label}"] = estimate_column(found, key, level)
             self._record(figures, n=n)
         self._plan.step()
 
@@ -147,17 +156,19 @@ class ProtocolBenchmark:
                 if shuffled
                 else [{"proposers": [1]}]
             )
-            costs = [
+            tried = [
                 self._each(
                     lambda seed, n=n, o=options: first_messages(  # type: ignore[misc]
                         self.subject, n, patience_ms, o, seed
                     ),
                     5,
-                )["sent"]
+                )
                 for options in tries
             ]
-            worst = max(costs, key=lambda sent: np.nan_to_num(sent.sum(), nan=-math.inf))
-            self._record({("cost", measure): cost(worst, 0)}, n=n)
+            costs = [estimate_column(found, "sent", "mean") for found in tried]
+            # An order whose elections did not finish may be worse than all others.
+            worst = max(costs, key=lambda cost: (cost.at_least, cost.value))
+            self._record({("cost", measure): worst}, n=n)
         return self._growth(measure)
 
     def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
@@ -235,4 +246,4 @@ class ProtocolBenchmark:
             for fault in PAUSES:
                 found = self._each(lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs)  # type: ignore[misc]
                 measure = f"stale_writes_per_1000_fencing_{fencing}"
-                self._record({("fencing", measure): mean(found["stale"], 0, 1000)}, fault)
+                self._record({("fencing", measure): bounded_mean(found["stale"], 1000)}, fault)

@@ -8,8 +8,6 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text
 from electionlab._util.progress import counted
@@ -20,13 +18,10 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import FAULTS, FaultContext
 from electionlab.studies.comparison.measurement import (
-    Estimate,
+    NOT_APPLICABLE,
     Measurement,
+    estimate_column,
     frame_of,
-    mean,
-    per_hour,
-    quantile,
-    share,
 )
 from electionlab.studies.comparison.settings import (
     DELAY_MS,
@@ -36,6 +31,7 @@ from electionlab.studies.comparison.settings import (
     labels_of,
 )
 from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.estimates import Estimate, bounded_mean, estimate, rate
 from electionlab.sweeps.run import for_each_seed
 
 if TYPE_CHECKING:
@@ -83,10 +79,11 @@ def trial(
         the time under faults with two leaders, with agreement, and with a leader. ``splits`` counts
         how often two nodes began to act as leader at once, even for an instant, and ``one_epoch``
         says whether two led in the same epoch. ``recovered_ms`` is the time from the repair until
-        agreement, or NaN on a timeout. ``changes`` counts leader changes, and ``unexplained`` those
-        that no fault explains. ``survived`` counts leader failures that were followed by a new
-        leader. ``led_1`` and so on count each node's lost leaderships. ``sent_per_s`` is the
-        message rate, and ``effects`` counts the actions that took effect.
+        agreement, or until the timeout if ``recovered_ms_censored`` is set. ``changes`` counts
+        leader changes, and ``unexplained`` those that no fault explains. ``survived`` counts leader
+        failures that were followed by a new leader. ``led_1`` and so on count each node's lost
+        leaderships. ``sent_per_s`` is the message rate, and ``effects`` counts the actions that
+        took effect.
     """
     cluster = faulty_cluster(protocol, fault_arguments, network, seed)
     cluster.run(until=end_ms)
@@ -95,7 +92,7 @@ def trial(
     splits = _broken(cluster, "one_leader_at_a_time")
     end_faults(cluster)
     found = bool(cluster.run_until_leader(patience_ms, agreed=True))
-    recovered = cluster.now - end_ms if found else math.nan
+    recovered = cluster.now - end_ms if found else patience_ms
     led = [0] * protocol.nodes
     for failover in metrics["failovers"]:
         led[cluster.labels.index(failover["leader"])] += 1
@@ -105,6 +102,7 @@ def trial(
         "splits": splits,
         "one_epoch": _broken(cluster, "one_leader_per_epoch") > 0,
         "recovered_ms": recovered,
+        "recovered_ms_censored": not found,
         "agreed_share": 1 - metrics["no_agreed_leader_ms"] / elapsed_ms,
         "led_share": 1 - metrics["no_leader_ms"] / elapsed_ms,
         "connected_share": 1 - metrics["no_connected_leader_ms"] / elapsed_ms,
@@ -137,24 +135,25 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
     """
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
-    none = (math.nan, math.nan, math.nan, 0, 0)
-    in_one_epoch = share(found["one_epoch"] > 0) if epochs else none
+    in_one_epoch = estimate(found["one_epoch"] > 0, "share") if epochs else NOT_APPLICABLE
     return {
-        ("uniqueness", "runs_with_two_leaders_at_once"): share(both),
-        ("uniqueness", "two_leaders_at_once_per_h"): per_hour(found["splits"], hours),
-        ("uniqueness", "time_with_two_leaders"): mean(found["two_share"], 0, 1),
+        ("uniqueness", "runs_with_two_leaders_at_once"): estimate(both, "share"),
+        ("uniqueness", "two_leaders_at_once_per_h"): rate(found["splits"], hours),
+        ("uniqueness", "time_with_two_leaders"): bounded_mean(found["two_share"], 1),
         ("uniqueness", "runs_with_two_leaders_in_one_epoch"): in_one_epoch,
-        ("liveness", "runs_that_agree_again"): share(~np.isnan(found["recovered_ms"])),
-        ("liveness", "recovery_ms"): quantile(found["recovered_ms"], 0.5),
-        ("fault tolerance", "failures_survived_per_h"): per_hour(found["survived"], hours),
-        ("fault tolerance", "time_led"): mean(found["led_share"], 0, 1),
-        ("fault tolerance", "time_led_with_a_quorum"): mean(found["connected_share"], 0, 1),
-        ("agreement", "time_in_agreement"): mean(found["agreed_share"], 0, 1),
-        ("stability", "unexplained_changes_per_h"): per_hour(found["unexplained"], hours),
-        ("stability", "leader_changes_per_h"): per_hour(found["changes"], hours),
-        ("stability", "false_elections_per_h"): per_hour(found["false_elections"], hours),
-        ("fairness", "jain_index"): (_jain(led), math.nan, math.nan, runs, 0),
-        ("performance", "messages_per_s"): mean(found["sent_per_s"], 0),
+        ("liveness", "runs_that_agree_again"): estimate(
+            found["recovered_ms_censored"] == 0, "share"
+        ),
+        ("liveness", "recovery_ms"): estimate_column(found, "recovered_ms", 0.5),
+        ("fault tolerance", "failures_survived_per_h"): rate(found["survived"], hours),
+        ("fault tolerance", "time_led"): bounded_mean(found["led_share"], 1),
+        ("fault tolerance", "time_led_with_a_quorum"): bounded_mean(found["connected_share"], 1),
+        ("agreement", "time_in_agreement"): bounded_mean(found["agreed_share"], 1),
+        ("stability", "unexplained_changes_per_h"): rate(found["unexplained"], hours),
+        ("stability", "leader_changes_per_h"): rate(found["changes"], hours),
+        ("stability", "false_elections_per_h"): rate(found["false_elections"], hours),
+        ("fairness", "jain_index"): Estimate(_jain(led), math.nan, math.nan, runs, 0),
+        ("performance", "messages_per_s"): estimate_column(found, "sent_per_s", "mean"),
     }
 
 
@@ -195,10 +194,10 @@ def ending_estimates(found: Columns) -> dict[tuple[str, str], Estimate]:
     """
     leaders = found["leaders"]
     return {
-        ("uniqueness", "runs_that_end_with_one_leader"): share(leaders == 1),
-        ("liveness", "runs_that_end_with_no_leader"): share(leaders == 0),
-        ("uniqueness", "runs_that_end_with_two_leaders"): share(leaders > 1),
-        ("liveness", "runs_that_end_with_agreement"): share(found["agreed"] > 0),
+        ("uniqueness", "runs_that_end_with_one_leader"): estimate(leaders == 1, "share"),
+        ("liveness", "runs_that_end_with_no_leader"): estimate(leaders == 0, "share"),
+        ("uniqueness", "runs_that_end_with_two_leaders"): estimate(leaders > 1, "share"),
+        ("liveness", "runs_that_end_with_agreement"): estimate(found["agreed"] > 0, "share"),
     }
 
 
@@ -228,7 +227,7 @@ class Requirements:
 
     def __str__(self) -> str:
         first = self.measurements[0]
-        lines = [f"{self.protocol!r}, {first.runs} runs each, from seed {first.seed}"]
+        lines = [f"{self.protocol!r}, {first.trials} runs each, from seed {first.seed}"]
         for fault, effects in self.effects.items():
             lines.append(f"{fault or 'no faults'} ({effects} actions took effect)")
             for found in self.measurements:
@@ -326,7 +325,15 @@ def requirements(
     for name, found in columns.items():
         effects[name] = int(found["effects"].sum())
         figures += [
-            Measurement(protocol.name, about, measure, name, protocol.nodes, *figure, seed)
+            Measurement(
+                **vars(figure),
+                protocol=protocol.name,
+                requirement=about,
+                measure=measure,
+                fault=name,
+                nodes=protocol.nodes,
+                seed=seed,
+            )
             for (about, measure), figure in estimates_of(
                 found, end_ms / 3_600_000, epochs=epochs
             ).items()

@@ -61,12 +61,14 @@ JITTERY = Network(one_way_delay_ms=lognormal(20.0, 1.0), loss_probability=0.02)
 
 
 def _line(
-    detector: str, value: float, table: Mapping[str, Any], observe_ms: float
+    detector: str, value: float, table: Mapping[str, Any], observe_ms: float, horizon_ms: float
 ) -> dict[str, Any]:
     mistakes = np.asarray(table["mistakes"])
     suspected = np.asarray(table["suspected_ms"])
     found = np.asarray(table["detection_ms"])
-    known = found[~np.isnan(found)]
+    # A crash that was not detected counts with the horizon, which is a lower bound of its time.
+    undetected = int(np.count_nonzero(np.isnan(found)))
+    times = np.nan_to_num(found, nan=horizon_ms)
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
     rate = intervals.of_rate(mistakes, seconds)
@@ -82,19 +84,17 @@ def _line(
         "parameter": PARAMETERS[detector],
         "value": value,
         "trials": int(mistakes.size),
-        "detection_ms": float(known.mean()) if known.size else math.nan,
+        "detection_ms": float(times.mean()),
+        "detection_at_least": undetected > 0,
     }
-    line["detection_low_ms"], line["detection_high_ms"] = intervals.of_mean(known)
-    # A crash that was not detected within the horizon is the slowest of all.
-    undetected = found.size - known.size
-    slowest_last = np.nan_to_num(found, nan=math.inf)
+    line["detection_low_ms"], line["detection_high_ms"] = intervals.of_mean(times)
     if undetected:
         line["detection_high_ms"] = math.inf
-    for percent in (50, 95, 99):
-        line[f"detection_p{percent}_ms"] = float(
-            np.percentile(slowest_last, percent, method="higher" if undetected else "linear")
-        )
-    line["detection_max_ms"] = float(slowest_last.max())
+    slowest_last = np.nan_to_num(found, nan=math.inf)
+    for name, percent in (("p50", 50), ("p95", 95), ("p99", 99), ("max", 100)):
+        time = np.percentile(slowest_last, percent, method="higher" if undetected else "linear")
+        line[f"detection_{name}_ms"] = horizon_ms if math.isinf(time) else float(time)
+        line[f"detection_{name}_at_least"] = math.isinf(time)
     line["undetected"] = undetected
     line["observed_s"] = seconds * mistakes.size
     line["mistakes"] = total
@@ -117,13 +117,13 @@ class DetectorCurve:
         figures: One row per detector and parameter value. The columns detector, parameter, value,
             trials, observed_s and seed describe the experiment. detection_ms is the mean detection
             time (see also _p50, _p95, _p99 and _max). undetected counts the trials in which the
-            crashed node was still trusted at the horizon. If there are any, the mean is only a
-            lower bound, and percentiles among them are inf. mistakes counts false alarms, and
-            mistakes_per_s is their rate (1 / T_MR). recurrence_ms is the mean T_MR and duration_ms
-            the mean T_M; without mistakes they are inf and NaN. accuracy (P_A) is the fraction of
-            time during which the detector was right. Columns with _low and _high hold 95%
-            confidence limits. For duration and accuracy, these are NaN if there were fewer than
-            five mistakes.
+            crashed node was still trusted at the horizon. They count with the horizon, and a
+            column such as detection_at_least or detection_p95_at_least marks the values that are
+            then only lower bounds. mistakes counts false alarms, and mistakes_per_s is their rate
+            (1 / T_MR). recurrence_ms is the mean T_MR and duration_ms the mean T_M; without
+            mistakes they are inf and NaN. accuracy (P_A) is the fraction of time during which the
+            detector was right. Columns with _low and _high hold 95% confidence limits. For duration
+            and accuracy, these are NaN if there were fewer than five mistakes.
         network: The link's settings.
         machine: The nodes' settings.
         heartbeat_interval_ms: The time between heartbeats (eta).
@@ -167,10 +167,13 @@ class DetectorCurve:
                 f"{row['mistakes_high_per_s']:.2g})"
             )
             lasting = "-" if math.isnan(row["duration_ms"]) else f"{row['duration_ms']:.1f}"
-            mean = f"{'> ' if row['undetected'] else ''}{row['detection_ms']:.1f}"
+            mean, p95 = (
+                f"{'> ' if row[f'{name}_at_least'] else ''}{row[f'{name}_ms']:.1f}"
+                for name in ("detection", "detection_p95")
+            )
             lines.append(
                 f"{row['detector']:<9} {row['parameter'] + ' ' + format(row['value'], 'g'):>24} "
-                f"{mean:>9} {row['detection_p95_ms']:>7.1f} {rate:>22} "
+                f"{mean:>9} {p95:>7} {rate:>22} "
                 f"{lasting:>8} {row['accuracy']:>10.6f}"
             )
         return "\n".join(lines)
@@ -293,7 +296,10 @@ def detector_curve(
             progress=progress,
         )
         lines += [
-            {**_line(name, value, complete(point), experiment.observe_ms), "seed": seed}
+            {
+                **_line(name, value, complete(point), experiment.observe_ms, experiment.horizon_ms),
+                "seed": seed,
+            }
             for value, point in zip(tried, found, strict=True)
         ]
     return DetectorCurve(

@@ -43,7 +43,7 @@ def draw_detector_curve(
         x, y = lines["detection_ms"].to_numpy(), lines["mistakes_per_s"].to_numpy()
         low, high = lines["mistakes_low_per_s"].to_numpy(), lines["mistakes_high_per_s"].to_numpy()
         seen = y > 0
-        # The mean leaves out the crashes that were never detected, so it is then a lower bound.
+        # The mean is a lower bound if some crashes were never detected.
         late = lines["undetected"].to_numpy() > 0
         _draw_lower_bounds(ax, x[late], np.where(seen, y, high)[late], colour)
         ax.errorbar(
@@ -91,11 +91,7 @@ def draw_detector_curve(
         arrow = Line2D([], [], color=style.GREY, **charts.arrow("right", centred=True))
         entries.append((arrow, "some crashes undetected:\nlower bound"))
         title += f"\n(detection time is a lower bound for {bounds} of {len(curve.figures)} points)"
-    times = curve.figures["detection_ms"].dropna()
-    if times.empty:
-        ax.set_xticks([])
-    else:
-        charts.set_log_scale(ax, "x", times)
+    charts.set_log_scale(ax, "x", curve.figures["detection_ms"])
     ax.set_yscale("log")
     ax.set_ylim(_lowest(curve) / 5)
     charts.label_axes(ax, "mean detection time of a crash (ms)", "mistakes per second (1 / T_MR)")
@@ -105,13 +101,10 @@ def draw_detector_curve(
 
 
 def _draw_lower_bounds(ax: Axes, x: Any, y: Any, colour: str) -> None:
-    """Draws arrows to the right. Where no crash was detected, they are at the edge of the axes."""
+    """Draws arrows to the right."""
     look = {"color": colour, "gid": "lower-bound", "clip_on": False, **charts.arrow("right")}
     for time, rate in zip(x, y, strict=True):
-        if np.isnan(time):
-            ax.plot(0.96, rate, transform=ax.get_yaxis_transform(), scalex=False, **look)
-        else:
-            ax.plot(time, rate, **look)
+        ax.plot(time, rate, **look)
 
 
 def _lowest(curve: DetectorCurve) -> float:

@@ -17,7 +17,7 @@ import csv
 import dataclasses
 import importlib.resources
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -29,6 +29,7 @@ from electionlab.delays import DelayLike, exponential, hyperexponential
 from electionlab.experiments import leader_crash
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import make_protocol
+from electionlab.sweeps.intervals import quantile_with_ends
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import sweep
 
@@ -294,7 +295,16 @@ def run(
         for curve, point in zip(ranges, found, strict=True)
         if any(point.trials)
     }
-    return Fig16(seed, model, times, found)
+    return Fig16(seed, model, times, found, float(horizon_ms))
+
+
+_STATISTICS: dict[str, Callable[[npt.NDArray[np.float64]], Any]] = {
+    "mean": np.mean,
+    "min": np.min,
+    "p50": lambda times: quantile_with_ends(times, 0.5)[1],
+    "p99": lambda times: quantile_with_ends(times, 0.99)[1],
+    "max": np.max,
+}
 
 
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
@@ -307,12 +317,14 @@ class Fig16:
         downtime_ms: For each curve, a float64 array with the time from the crash until all
             survivors follow the new leader. Abandoned trials are NaN.
         sweep: The sweep that ran the trials.
+        horizon_ms: The time after which a trial was abandoned.
     """
 
     seed: int
     model: Model
     downtime_ms: dict[str, npt.NDArray[np.float64]]
     sweep: Sweep
+    horizon_ms: float
 
     @property
     def curves(self) -> tuple[str, ...]:
@@ -365,9 +377,9 @@ class Fig16:
         Returns:
             One row per curve, with trials, mean_ms, min_ms, p50_ms, p99_ms, max_ms, censored (the
             share of abandoned trials), the matching published_... columns, ks (see `ks_distance`)
-            and ks_limit (see `Published.ks_limit`). Quantiles cover all trials, and are NaN if they
-            fall on an abandoned one. The mean and maximum cover only finished trials. Published
-            columns are NaN for curves that are not in the paper.
+            and ks_limit (see `Published.ks_limit`). An abandoned trial counts with the time limit.
+            A column such as mean_at_least marks the values that are then only lower bounds.
+            Published columns are NaN for curves that are not in the paper.
         """
         require("pandas")
         import pandas as pd
@@ -375,18 +387,13 @@ class Fig16:
         known = published()
         lines = []
         for curve, times in self.downtime_ms.items():
-            ended = times[~np.isnan(times)]
             beside = known.get(curve)
             lines.append(
                 {
                     "curve": curve,
                     "trials": len(times),
-                    "mean_ms": float(np.mean(ended)) if ended.size else math.nan,
-                    "min_ms": float(np.min(ended)) if ended.size else math.nan,
-                    "p50_ms": _quantile(times, 0.5),
-                    "p99_ms": _quantile(times, 0.99),
-                    "max_ms": float(np.max(ended)) if ended.size else math.nan,
-                    "censored": 1.0 - ended.size / len(times),
+                    **_statistics(times, self.horizon_ms),
+                    "censored": float(np.isnan(times).mean()),
                     "published_trials": beside.trials if beside else 0,
                     "published_mean_ms": beside.mean_ms if beside else math.nan,
                     "published_min_ms": beside.min_ms if beside else math.nan,
@@ -405,7 +412,7 @@ class Fig16:
         cells = [head, ("", "", *["sim | paper"] * 4, "found", "", "5 %")]
         for line in self.summary().to_dict("records"):
             pairs = [
-                f"{_number(line[f'{m}_ms'])} | {_number(line[f'published_{m}_ms'])}"
+                f"{_simulated_text(line, m)} | {_number(line[f'published_{m}_ms'])}"
                 for m in ("mean", "p50", "p99", "max")
             ]
             share = f"{100 * line['censored']:.1f} %" if line["censored"] else "0"
@@ -422,7 +429,11 @@ class Fig16:
 
     @or_plain_text
     def _repr_html_(self) -> str:
-        return str(self.summary().to_html(index=False, float_format=lambda v: f"{v:,.3f}"))
+        table = self.summary()
+        for name in _STATISTICS:
+            table[f"{name}_ms"] = [_simulated_text(row, name) for row in table.to_dict("records")]
+            del table[f"{name}_at_least"]
+        return str(table.to_html(index=False, float_format=lambda v: f"{v:,.3f}"))
 
     def plot(
         self, ax: tuple[Axes, Axes] | None = None, *, size: Size | None = None
@@ -438,10 +449,17 @@ class Fig16:
         return plot_fig16(self, (TOP, BOTTOM), published(), ax=ax, size=size)
 
 
-def _quantile(times: npt.NDArray[np.float64], p: float) -> float:
-    """Returns the p-quantile of the times. NaN counts as larger than every value."""
-    ordered = np.sort(times)
-    return float(ordered[max(0, math.ceil(p * ordered.size) - 1)])
+def _statistics(times: npt.NDArray[np.float64], horizon_ms: float) -> dict[str, float]:
+    """Returns each of `_STATISTICS`, and whether abandoned trials (NaN) make it a lower bound."""
+    found: dict[str, float] = {}
+    for name, statistic in _STATISTICS.items():
+        found[f"{name}_ms"] = float(statistic(np.nan_to_num(times, nan=horizon_ms)))
+        found[f"{name}_at_least"] = math.isinf(statistic(np.nan_to_num(times, nan=math.inf)))
+    return found
+
+
+def _simulated_text(line: Mapping[Any, Any], statistic: str) -> str:
+    return ("> " if line[f"{statistic}_at_least"] else "") + _number(line[f"{statistic}_ms"])
 
 
 def _number(value: float) -> str:

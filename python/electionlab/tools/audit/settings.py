@@ -136,7 +136,8 @@ def expected_failover(form: Format, settings: Settings, size: int) -> tuple[floa
     """Simulates leader crashes with a cluster's settings, and returns the range of failover times.
 
     The range is the 1st and the 99th percentile, in seconds. Returns None if the timeout is only
-    assumed, or if the settings or the cluster's size are outside the limits of the simulation.
+    assumed, if the settings or the cluster's size are outside the limits of the simulation, or if
+    too many simulated failovers do not finish.
     """
     if settings.source == "assumed":
         return None
@@ -168,7 +169,7 @@ def expected_failover(form: Format, settings: Settings, size: int) -> tuple[floa
             size, tick_time_ms=beat, sync_limit=timeout // beat
         )
     took, _ = simulate_failovers(protocol, settle, 2 * beat, 1, _TRIALS)
-    if not len(took):
+    if np.isinf(np.percentile(took, 99, method="higher")):
         return None
     low, high = np.percentile(took, (1, 99)) / 1e3
     return float(low), float(high)
