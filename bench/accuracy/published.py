@@ -26,7 +26,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 
 from electionlab import actions
-from electionlab._util.validation import above_zero, whole_number
+from electionlab._util.validation import real_number, whole_number
 from electionlab.delays import DelayLike
 from electionlab.experiments import schedule
 from electionlab.plot import sizes, style
@@ -277,7 +277,9 @@ def terms_needed(
 
     Source: section 9.3.
     """
-    points = [_raft(nodes, above_zero("latencies", x) * _UNIT_MS, failed) for x in latencies]
+    points = [
+        _raft(nodes, real_number("latencies", x, above=0) * _UNIT_MS, failed) for x in latencies
+    ]
     found = _measure("epochs_with_candidates", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for latency, rounds in zip(latencies, found, strict=True):
@@ -369,7 +371,7 @@ def overall(
     """
     latency_ms = 10.0
     for wide in ranges:
-        above_zero("ranges", wide)
+        real_number("ranges", wide, above=0)
     pairs = [(wide, down) for down in failed for wide in ranges]
     points = [
         _raft(

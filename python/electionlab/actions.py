@@ -8,7 +8,6 @@ and arguments. Durations are in milliseconds.
 from __future__ import annotations
 
 import dataclasses
-import math
 from collections.abc import Iterable, Mapping
 from keyword import iskeyword
 from typing import Any, Literal
@@ -18,6 +17,7 @@ from electionlab._core import PendingEvent
 from electionlab._util.attributes import suggest_names
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
+from electionlab._util.validation import is_real, real_number
 from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
 from electionlab.model.network import Link, plain
 from electionlab.protocols.catalog import given_options
@@ -556,8 +556,8 @@ def fire(
 
 
 def _check_field(name: str, value: Any) -> None:
-    if isinstance(value, float) and not math.isfinite(value):
-        raise ValueError(f"{name}={value!r}: must be finite")
+    if isinstance(value, float):
+        real_number(name, value)
     if isinstance(value, Mapping):
         if not all(isinstance(key, str) for key in value):
             raise ValueError(f"{name}={value!r}: must have strings as keys")
@@ -670,19 +670,21 @@ def at_random(
         seed: A seed for this action's random choices. It affects no other random choice in the run.
     """
 
-    def spread(value: DelayLike | bool) -> Any:
-        if isinstance(value, (int, float)) and not isinstance(value, bool):
+    def spread(value: Any) -> Any:
+        if is_real(value):
             return exponential(value)
         return None if value is True else value
 
     for name, value in (("every_ms", every_ms), ("repair_after_ms", repair_after_ms)):
-        given = isinstance(value, (int, float, Delay)) or (
-            isinstance(value, (tuple, list)) and len(value) == 2
+        given = (
+            is_real(value)
+            or isinstance(value, (bool, Delay))
+            or (isinstance(value, (tuple, list)) and len(value) == 2)
         )
         if not given or (name == "every_ms" and isinstance(value, bool)):
             raise ValueError(f"{name}={value!r}: must be a number above 0, a pair or a Delay")
-        if name == "every_ms" and isinstance(value, (int, float)) and not value > 0:
-            raise ValueError(f"{name}={value!r}: must be above 0")
+        if name == "every_ms" and is_real(value):
+            real_number(name, value, above=0)
         if not isinstance(value, bool):
             _core.check_distribution(plain(value), name)
 

@@ -25,7 +25,14 @@ from electionlab import _core
 from electionlab._util.attributes import suggest_names
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, checked_label
-from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
+from electionlab._util.validation import (
+    meant,
+    milliseconds,
+    no_such,
+    real_number,
+    truth,
+    whole_number,
+)
 from electionlab.actions import Action, command, crash, heal, restart, when
 from electionlab.actions import partition as partition_action
 from electionlab.actions import pause as pause_action
@@ -49,14 +56,12 @@ FIRST = "first"
 
 def _fraction(name: str, value: Any) -> float | tuple[float, float]:
     """Validates a fraction from 0 to 1, or a (low, high) range of such fractions."""
-    ends = tuple(value) if isinstance(value, (tuple, list)) else (value, value)
-    good = len(ends) == 2 and all(
-        isinstance(end, (int, float)) and not isinstance(end, bool) for end in ends
-    )
-    if not good or not 0 <= ends[0] <= ends[1] <= 1:
+    if not isinstance(value, (tuple, list)):
+        return real_number(name, value, at_least=0, at_most=1)
+    ends = [real_number(name, end, at_least=0, at_most=1) for end in value]
+    if len(ends) != 2 or ends[0] > ends[1]:
         raise ValueError(f"{name}={value!r}: must be from 0 to 1, or a range such as (0, 1)")
-    low, high = float(ends[0]), float(ends[1])
-    return (low, high) if isinstance(value, (tuple, list)) else low
+    return ends[0], ends[1]
 
 
 def _span(name: str, value: Any) -> float | tuple[float, float]:
@@ -183,8 +188,7 @@ class Experiment:
     def __post_init__(self) -> None:
         if self.until not in UNTIL:
             raise no_such("until", self.until, UNTIL)
-        if milliseconds("horizon_ms", self.horizon_ms) == 0:
-            raise ValueError(f"horizon_ms={self.horizon_ms!r}: must be above 0")
+        real_number("horizon_ms", self.horizon_ms, above=0, unit="milliseconds")
         if (leader := getattr(self, "leader", None)) is not None:
             object.__setattr__(self, "leader", checked_label("leader", leader))
         self._check()
@@ -566,8 +570,7 @@ class Watch(Experiment):
         if self.watched is not None and self.watched == self.watcher:
             raise ValueError(f"watcher={self.watcher!r}: must be a node other than watched")
         milliseconds("warm_up_ms", self.warm_up_ms)
-        if milliseconds("observe_ms", self.observe_ms) == 0:
-            raise ValueError(f"observe_ms={self.observe_ms!r}: must be above 0")
+        real_number("observe_ms", self.observe_ms, above=0, unit="milliseconds")
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
         """Converts this experiment to the dict that the engine needs to run it on ``protocol``."""

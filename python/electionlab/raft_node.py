@@ -6,6 +6,7 @@ A test starts many processes, so this module imports only a little of the standa
 from __future__ import annotations
 
 import json
+import math
 import os
 import random
 import re
@@ -102,7 +103,7 @@ class RaftNode:
 
     def set_timer(self, timer: str, after_ms: float) -> None:
         """Has `on_timeout` called once, after ``after_ms``. It replaces a timer of this name."""
-        self.__timers[timer] = round(self.now_ms + after_ms, 3)
+        self.__timers[timer] = round(math.fsum((self.now_ms, after_ms)), 3)
 
     def cancel_timer(self, timer: str) -> None:
         """Stops the timer with this name, if it runs."""

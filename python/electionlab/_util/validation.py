@@ -93,26 +93,55 @@ def whole_number(name: str, value: Any, low: int, high: int | None = None) -> in
     return number
 
 
+def is_real(value: Any) -> bool:
+    """Whether a value is one real number, of Python or of NumPy. A boolean is not."""
+    if hasattr(value, "dtype"):
+        return getattr(value.dtype, "kind", None) in ("i", "u", "f") and value.ndim == 0
+    return hasattr(type(value), "__float__") and not isinstance(value, bool)
+
+
+def real_number(
+    name: str,
+    value: Any,
+    *,
+    at_least: float | None = None,
+    above: float | None = None,
+    at_most: float | None = None,
+    below: float | None = None,
+    unit: str = "",
+) -> float:
+    """Validates a finite number within the given bounds, and returns it as a float.
+
+    It accepts what `is_real` accepts. ``unit``, such as "milliseconds", appears in the error.
+    """
+    try:
+        number = float(value) if is_real(value) else math.nan
+    except (TypeError, ValueError, OverflowError):
+        number = math.nan
+    if (
+        math.isfinite(number)
+        and (at_least is None or number >= at_least)
+        and (above is None or number > above)
+        and (at_most is None or number <= at_most)
+        and (below is None or number < below)
+    ):
+        return number
+    if at_least is not None and at_most is not None:
+        span = f"from {at_least:,} to {at_most:,}"
+    else:
+        bounds = {"of at least": at_least, "above": above, "up to": at_most, "below": below}
+        span = " and ".join(f"{words} {end:,}" for words, end in bounds.items() if end is not None)
+    kind = f"number of {unit}" if unit else "number"
+    allowed = f"{kind} {span}" if span else f"finite {kind}"
+    raise ValueError(f"{name}={value!r}: must be a {allowed}")
+
+
 def milliseconds(name: str, value: Any) -> float:
     """Validates a finite, non-negative time in ms, and returns it as a float."""
     if type(value) in (float, int) and 0 <= value <= MAX_MS:
+        # This is a fast path, because protocols written in Python set a timer at most events.
         return float(value)
-    number = math.nan
-    if not isinstance(value, (bool, str, bytes)) and type(value).__name__ != "bool":
-        try:
-            number = float(value)
-        except (TypeError, ValueError, OverflowError):
-            number = math.nan
-    if not 0.0 <= number < math.inf:
-        raise ValueError(f"{name}={value!r}: must be a number of milliseconds of at least 0")
-    return number
-
-
-def above_zero(name: str, value: Any) -> float:
-    """Validates a finite, positive number, and returns it as a float."""
-    if isinstance(value, bool) or not isinstance(value, (int, float)) or not 0 < value < math.inf:
-        raise ValueError(f"{name}={value!r}: must be a number above 0")
-    return float(value)
+    return real_number(name, value, at_least=0, unit="milliseconds")
 
 
 def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:

@@ -19,7 +19,7 @@ from electionlab import _core
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
-from electionlab._util.validation import Named, meant, no_such, path_of, truth
+from electionlab._util.validation import Named, meant, no_such, path_of, real_number, truth
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
@@ -161,9 +161,7 @@ class Task:
         if self.faults_at_most is not None and not is_count(self.faults_at_most):
             raise ValueError(f"faults_at_most={self.faults_at_most!r}: must be 0 or more, or None")
         if self.delay_at_most_ms is not None:
-            _check_kind("delay_at_most_ms", self.delay_at_most_ms, float)
-            if self.delay_at_most_ms == 0:
-                raise ValueError("delay_at_most_ms=0: must be a time above 0, or None")
+            real_number("delay_at_most_ms", self.delay_at_most_ms, above=0, at_most=10**9)
         truth("own_network", self.own_network)
         truth("own_machines", self.own_machines)
 
@@ -340,8 +338,8 @@ def _check_kind(name: str, value: Any, kind: type) -> None:
     elif kind is int:
         if not is_count(value):
             raise ValueError(f"{name}={value!r}: must be a whole number of at least 0")
-    elif isinstance(value, bool) or not isinstance(value, (int, float)) or not 0 <= value <= 1e9:
-        raise ValueError(f"{name}={value!r}: must be a number from 0 to 1e9")
+    else:
+        real_number(name, value, at_least=0, at_most=10**9)
 
 
 def _check_one_of(name: str, value: Any, allowed: Iterable[str]) -> None:

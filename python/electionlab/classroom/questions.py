@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, ranked
-from electionlab._util.validation import MAX_MS, milliseconds
+from electionlab._util.validation import MAX_MS, real_number
 from electionlab.actions import Action, NodesLike, nodes_of
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import Leader, NoLeader
@@ -239,8 +239,7 @@ def run_election(
     options = protocol.options if isinstance(protocol, Protocol) else {}
     if delay_ms is None:
         delay_ms = options.get(conventions.reply_timeout, 20) / 2
-    if milliseconds("delay_ms", delay_ms) < 0.01:
-        raise ValueError(f"delay_ms={delay_ms!r}: must be at least 0.01")
+    delay_ms = real_number("delay_ms", delay_ms, at_least=0.01)
     detectors = [] if noticed_by is None else _distinct_members("noticed_by", noticed_by, labels)
     if noticed_by is not None and not detectors:
         raise ValueError(f"noticed_by={noticed_by!r}: must be at least one node")

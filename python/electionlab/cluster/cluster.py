@@ -21,6 +21,7 @@ from electionlab._util.seeds import run_seed, split_seed
 from electionlab._util.validation import (
     MAX_MS,
     end_of_span,
+    is_real,
     milliseconds,
     truth,
     warn_direct_caller,
@@ -542,13 +543,13 @@ class Cluster(Interventions, _core.Cluster):
         """Returns how long to wait for a leader, so that even a slow protocol can fail over."""
         options = getattr(self.protocol, "options", None)
         times = [
-            time
+            float(time)
             for name, value in (
                 options if isinstance(options, Mapping) else vars(self.protocol)
             ).items()
             if name.endswith("_ms")
             for time in (value if isinstance(value, (tuple, list)) else [value])
-            if isinstance(time, (int, float)) and time < math.inf
+            if is_real(time) and time < math.inf
         ]
         return min(max(60_000.0, 3.0 * max(times, default=0)), MAX_MS - self.now)
 

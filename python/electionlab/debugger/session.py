@@ -7,14 +7,13 @@ run the same code. This module only validates the arguments and exports files.
 from __future__ import annotations
 
 import contextlib
-import math
 import reprlib
 from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
 from electionlab._util.labels import checked_label
-from electionlab._util.validation import whole_number
+from electionlab._util.validation import real_number, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import SavedRun, name_of, page_of
 from electionlab.model import placement
@@ -149,11 +148,9 @@ def places_of(trace: Trace, positions: Positions | None) -> dict[str, list[float
         if number is None:
             raise ValueError(f"positions={node!r}: must be one of the nodes {reprlib.repr([*ids])}")
         try:
-            x, y = (float(value) for value in place)
+            x, y = (real_number("positions", value) for value in place)
         except (TypeError, ValueError):
-            x = y = math.nan
-        if not (math.isfinite(x) and math.isfinite(y)):
-            raise ValueError(f"positions[{node!r}]={place!r}: must be two finite numbers")
+            raise ValueError(f"positions[{node!r}]={place!r}: must be two finite numbers") from None
         found[str(number)] = [x, y]
     return found
 

@@ -16,7 +16,7 @@ from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.code_hash import code_hash
 from electionlab._util.labels import Label
-from electionlab._util.validation import UsageWarning, path_of, user_stacklevel
+from electionlab._util.validation import UsageWarning, is_real, path_of, user_stacklevel
 from electionlab.delays import Delay, DelayLike
 
 if TYPE_CHECKING:
@@ -236,7 +236,7 @@ def read_timeout(result: Any) -> Any:
         return dict(result.spec)
     plain = result.tolist() if hasattr(result, "tolist") else result
     ends = plain if isinstance(plain, (tuple, list)) and len(plain) == 2 else [plain]
-    if not all(isinstance(end, Real) and not isinstance(end, bool) for end in ends):
+    if not all(map(is_real, ends)):
         raise ValueError(
             f"timeout_policy.timeout()={result!r}: must be a number of milliseconds, a pair "
             "(min, max), a distribution of electionlab.delays, or None"

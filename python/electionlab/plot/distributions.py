@@ -16,6 +16,7 @@ from matplotlib.lines import Line2D
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.text import counted
+from electionlab._util.validation import real_number
 from electionlab.plot import charts, sizes, style
 from electionlab.plot.charts import Scale
 from electionlab.plot.sizes import Size
@@ -163,9 +164,8 @@ def draw_samples(
 ) -> Axes:
     """Draws F for each sample, or 1 - F if ``survival`` is true. See `plot_ecdf`."""
     charts.check_scales(xscale=xscale, yscale=yscale)
-    is_number = isinstance(confidence, (int, float, np.number))
-    if confidence is not None and not (is_number and 0 < confidence < 1):
-        raise ValueError(f"confidence={confidence!r}: must be above 0 and below 1, or None")
+    if confidence is not None:
+        confidence = real_number("confidence", confidence, above=0, below=1)
     quantity, unit = style.escaped(quantity), style.escaped(unit)
     ax = style.axes_or_new(ax, 5.6, 3.6)
     earlier = curve_count(ax)

@@ -14,7 +14,7 @@ from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import path_of
+from electionlab._util.validation import path_of, real_number
 from electionlab.plot import lanes, style
 from electionlab.plot.cluster import draw_scene, drawing_inches
 from electionlab.plot.scene import scenes_of
@@ -64,10 +64,7 @@ def save_gif(
         raise ValueError(
             f"path={str(target)!r}: must end in .gif; for a web page, use trace.to_html(path)"
         )
-    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
-        raise ValueError(f"seconds={seconds!r}: must be a number above 0")
-    if not 0 < seconds <= _MAX_SECONDS:
-        raise ValueError(f"seconds={seconds!r}: must be above 0, and at most {_MAX_SECONDS}")
+    seconds = real_number("seconds", seconds, above=0, at_most=_MAX_SECONDS)
     if max_messages < 0:
         raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
     if trace.actors > _MAX_NODES:

@@ -18,6 +18,7 @@ from matplotlib.transforms import ScaledTranslation
 
 from electionlab._util.labels import Label, NamesNode, label_of
 from electionlab._util.text import counted, wrapped
+from electionlab._util.validation import milliseconds
 from electionlab.model.placement import reading_order
 from electionlab.plot import style
 from electionlab.plot.titles import headline
@@ -91,11 +92,8 @@ def make_lanes(
     Raises:
         ValueError: A time or a node is out of range; the message names it.
     """
-    start = 0.0 if start_ms is None else float(start_ms)
-    end = max(trace.end_ms, start + 1.0) if end_ms is None else float(end_ms)
-    for name, value in (("start_ms", start), ("end_ms", end)):
-        if not math.isfinite(value) or value < 0:
-            raise ValueError(f"{name}={value!r}: must be a time in ms, 0 or later")
+    start = 0.0 if start_ms is None else milliseconds("start_ms", start_ms)
+    end = max(trace.end_ms, start + 1.0) if end_ms is None else milliseconds("end_ms", end_ms)
     if end <= start:
         raise ValueError(f"end_ms={end!r}: must be later than start_ms={start!r}")
     labels = trace.labels

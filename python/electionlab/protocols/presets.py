@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import Named, milliseconds, no_such, truth
+from electionlab._util.validation import Named, no_such, real_number, truth
 from electionlab.model.timeout_policy import check_replacement
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
@@ -98,8 +98,8 @@ class Preset:
                 )
             if name not in self.settings:
                 raise no_such("settings", name, self.settings)
-            if name.endswith("_ms") and milliseconds(name, value) == 0:
-                raise ValueError(f"{name}={value!r}: must be above 0")
+            if name.endswith("_ms"):
+                real_number(name, value, above=0, unit="milliseconds")
         return self.make(nodes, log=log, **(self.translate(**settings) if self.translate else {}))
 
 

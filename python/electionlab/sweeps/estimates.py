@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import numbers
 import re
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -16,6 +15,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util.call_errors import explained
+from electionlab._util.validation import is_real, real_number
 from electionlab.sweeps import intervals
 
 Array = npt.NDArray[Any]
@@ -57,10 +57,7 @@ def above(threshold: float) -> Above:
     Raises:
         ValueError: ``threshold`` is not a finite number.
     """
-    given: Any = threshold
-    if isinstance(given, bool) or not isinstance(given, numbers.Real) or not math.isfinite(given):
-        raise ValueError(f"threshold={threshold!r}: must be a finite number, such as 2000")
-    return Above(float(threshold))
+    return Above(real_number("threshold", threshold))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -124,8 +121,8 @@ def level_of(statistic: Any) -> float | None:
     if isinstance(statistic, str):
         match = re.fullmatch(r"p(\d+(?:\.\d+)?)", statistic)
         level = float(match[1]) / 100 if match else None
-    elif isinstance(statistic, float):
-        level = statistic
+    elif is_real(statistic) and not hasattr(statistic, "__index__"):
+        level = float(statistic)
     else:
         return None
     if level is not None and not 0 < level < 1:

@@ -22,7 +22,7 @@ import numpy.typing as npt
 from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import milliseconds, truth, whole_number
+from electionlab._util.validation import is_real, milliseconds, real_number, truth, whole_number
 from electionlab.delays import Delay, DelayLike
 from electionlab.model.network import plain
 from electionlab.protocols.catalog import PROTOCOLS
@@ -76,10 +76,9 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
 
     nodes = whole_number("nodes", nodes, 2)
     waiting = whole_number("waiting", waiting, nodes // 2 + 1, nodes)
-    if not isinstance(latency, (int, float)) or not latency >= 0:
-        raise ValueError(f"latency={latency!r}: must be a number of at least 0")
+    latency = real_number("latency", latency, at_least=0)
     at_least = waiting - nodes // 2
-    return float(stats.binom.sf(at_least - 1, waiting, min(float(latency), 1.0)))
+    return float(stats.binom.sf(at_least - 1, waiting, min(latency, 1.0)))
 
 
 def chang_roberts_messages(nodes: int) -> float:
@@ -316,13 +315,9 @@ def nfd_s_quality(
 
     Source: Chen, Toueg and Aguilera, IEEE Transactions on Computers 51(5), 2002, section 4.
     """
-    eta = milliseconds("heartbeat_interval_ms", heartbeat_interval_ms)
+    eta = real_number("heartbeat_interval_ms", heartbeat_interval_ms, above=0, unit="milliseconds")
     delta = milliseconds("freshness_shift_ms", freshness_shift_ms)
-    if eta == 0:
-        raise ValueError(f"heartbeat_interval_ms={heartbeat_interval_ms!r}: must be above 0")
-    loss = float(loss_probability)
-    if not 0.0 <= loss <= 1.0:
-        raise ValueError(f"loss_probability={loss_probability!r}: must be from 0 to 1")
+    loss = real_number("loss_probability", loss_probability, at_least=0, at_most=1)
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
     later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
@@ -379,6 +374,9 @@ def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> 
     require("scipy")
     from scipy import stats
 
+    mean_ms = milliseconds("mean_ms", mean_ms)
+    deviation_ms = milliseconds("deviation_ms", deviation_ms)
+    threshold = real_number("threshold", threshold, above=0)
     return float(mean_ms + deviation_ms * stats.norm.isf(10.0**-threshold))
 
 
@@ -431,7 +429,7 @@ class Setting:
         delay: Any = network.get("one_way_delay_ms", 0)
         plain_pair = isinstance(delay, (list, tuple)) and delay[0] == delay[1]
         spread = network.get("links") or network.get("loss_probability")
-        if spread or not (isinstance(delay, (int, float)) or plain_pair):
+        if spread or not (is_real(delay) or plain_pair):
             return math.nan
         return float(delay[0] if isinstance(delay, (list, tuple)) else delay)
 

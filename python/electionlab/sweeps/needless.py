@@ -21,8 +21,8 @@ from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.validation import (
     UsageWarning,
-    above_zero,
     milliseconds,
+    real_number,
     user_stacklevel,
     whole_number,
 )
@@ -111,7 +111,7 @@ def needless_elections(
         faults=faults,
         leader=leader,
         warm_up_ms=milliseconds("warm_up_ms", warm_up_ms),
-        relative_error=above_zero("relative_error", relative_error),
+        relative_error=real_number("relative_error", relative_error, above=0),
         max_trials=whole_number("max_trials", max_trials, 1000, 10**9),
         seed=whole_number("seed", seed, 0, 2**63 - 1),
     )

@@ -18,7 +18,7 @@ import numpy as np
 
 from electionlab import _core
 from electionlab._util.code_hash import code_hash
-from electionlab._util.validation import UsageWarning, meant, no_such, user_stacklevel
+from electionlab._util.validation import UsageWarning, is_real, meant, no_such, user_stacklevel
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.delays import Delay
 from electionlab.experiments import Experiment, default_experiment
@@ -189,7 +189,7 @@ def shown(value: Any) -> Any:
     if isinstance(value, (int, float)):
         return value
     pair = isinstance(value, (list, tuple)) and len(value) == 2
-    if pair and all(isinstance(v, (int, float)) and not isinstance(v, bool) for v in value):
+    if pair and all(map(is_real, value)):
         return f"{value[0]:g}-{value[1]:g}"
     if isinstance(value, (list, tuple)) and value and isinstance(value[0], Mapping):
         return "; ".join(map(repr, value))

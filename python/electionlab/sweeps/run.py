@@ -26,8 +26,8 @@ from electionlab._util.call_errors import explained
 from electionlab._util.progress import CountCallback, counted, ctrl_c
 from electionlab._util.validation import (
     UsageWarning,
-    above_zero,
     path_of,
+    real_number,
     truth,
     user_stacklevel,
     warn_direct_caller,
@@ -92,7 +92,8 @@ class Precision:
         if not isinstance(self.measure, str):
             raise ValueError(f"measure={self.measure!r}: must be the name of a column")
         check_statistic(self.statistic)
-        above_zero("relative_half_width", self.relative_half_width)
+        width = real_number("relative_half_width", self.relative_half_width, above=0)
+        object.__setattr__(self, "relative_half_width", width)
         if self.max_trials is not None:
             whole_number("max_trials", self.max_trials, 1, 10**9)
 

@@ -21,7 +21,7 @@ import numpy as np
 from electionlab import experiments
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import whole_number
+from electionlab._util.validation import is_real, whole_number
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 
@@ -83,9 +83,7 @@ def _lists(over: Any) -> dict[str, list[Any]]:
 
 
 def _is_pair(values: Any) -> bool:
-    return len(values) == 2 and all(
-        isinstance(value, (int, float)) and not isinstance(value, bool) for value in values
-    )
+    return len(values) == 2 and all(map(is_real, values))
 
 
 def _may_be_range(name: str) -> bool:

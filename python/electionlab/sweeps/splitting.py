@@ -21,9 +21,8 @@ from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, counted
 from electionlab._util.validation import (
-    above_zero,
-    milliseconds,
     no_such,
+    real_number,
     warn_direct_caller,
     whole_number,
 )
@@ -205,11 +204,10 @@ def tail(
     """
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(5)")
-    above_zero("above_ms", above_ms)
-    above_ms = milliseconds("above_ms", above_ms)
+    above_ms = real_number("above_ms", above_ms, above=0)
     if measure not in _UNTIL:
         raise no_such("measure", measure, _UNTIL)
-    above_zero("relative_error", relative_error)
+    relative_error = real_number("relative_error", relative_error, above=0)
     particles = whole_number("particles", particles, 100, 10**6)
     most = whole_number("max_repetitions", max_repetitions, _MIN_REPETITIONS, 10**6)
     seed = whole_number("seed", seed, 0, 2**63 - 1)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from electionlab import _core
+from electionlab._util.validation import real_number
 from electionlab.traces import tables
 
 if TYPE_CHECKING:
@@ -40,8 +41,7 @@ def _acknowledged_spans(trace: Trace, within_ms: float) -> list[tuple[float, flo
         raise ValueError(
             f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_with_workload'"
         )
-    if not within_ms > 0:
-        raise ValueError(f"within_ms={within_ms!r}: must be above 0")
+    within_ms = real_number("within_ms", within_ms, above=0, unit="milliseconds")
     options, members = trace.recipe["protocol"]["options"], trace.labels[: trace.nodes]
     config = {} if isinstance(members, range) else {"labels": list(members)}
     try:

@@ -243,12 +243,12 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     (
         "random 0",
         lambda c: c.at_random(el.actions.heal(), every_ms=0),
-        "every_ms=0: must be above 0",
+        "every_ms=0: must be a number above 0",
     ),
     (
         "random neg",
         lambda c: c.at_random(el.actions.heal(), every_ms=-5),
-        "every_ms=-5: must be above 0",
+        "every_ms=-5: must be a number above 0",
     ),
     (
         "random None",
@@ -268,7 +268,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     (
         "random nan",
         lambda c: c.at_random(el.actions.heal(), every_ms=NAN),
-        "every_ms=nan: must be above 0",
+        "every_ms=nan: must be a number above 0",
     ),
     (
         "random up",

@@ -303,7 +303,7 @@ def test_bad_arguments_of_a_gif_are_refused(tmp_path: Path) -> None:
     trace, path = ran(el.ChangRoberts(RING), 100).trace, tmp_path / "run.gif"
     refusals: list[tuple[dict[str, Any], str]] = [
         ({"seconds": 0}, "seconds=0"),
-        ({"seconds": 61}, "seconds=61: must be above 0, and at most 60"),
+        ({"seconds": 61}, "seconds=61: must be a number above 0 and up to 60"),
         ({"seconds": float("nan")}, "seconds=nan"),
         ({"seconds": "9"}, "seconds='9'"),
         ({"max_messages": -1}, "max_messages=-1"),

@@ -115,7 +115,7 @@ def test_trace_acknowledged_counts_only_voters_and_refuses_bad_arguments() -> No
     cluster.partition([1, 4, 5], [2, 3])
     cluster.run(until=100)
     assert cluster.trace.acknowledged().empty
-    with pytest.raises(ValueError, match="within_ms=0: must be above 0"):
+    with pytest.raises(ValueError, match="within_ms=0: must be a number of milliseconds above 0"):
         cluster.trace.acknowledged(within_ms=0)
     bully = el.Cluster(el.Bully(nodes=3), seed=1)
     bully.run(until=10)

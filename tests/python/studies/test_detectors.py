@@ -124,11 +124,14 @@ def test_the_closed_form_handles_perfect_and_dead_links() -> None:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"heartbeat_interval_ms": 0}, "heartbeat_interval_ms=0: must be above 0"),
+        (
+            {"heartbeat_interval_ms": 0},
+            "heartbeat_interval_ms=0: must be a number of milliseconds above 0",
+        ),
         ({"heartbeat_interval_ms": math.nan}, "heartbeat_interval_ms=nan: must be a number"),
         ({"freshness_shift_ms": -1}, "freshness_shift_ms=-1: must be a number"),
-        ({"loss_probability": 1.5}, "loss_probability=1.5: must be from 0 to 1"),
-        ({"loss_probability": math.nan}, "loss_probability=nan: must be from 0 to 1"),
+        ({"loss_probability": 1.5}, "loss_probability=1.5: must be a number from 0 to 1"),
+        ({"loss_probability": math.nan}, "loss_probability=nan: must be a number from 0 to 1"),
         ({"one_way_delay_ms": -1}, "one_way_delay_ms=-1"),
     ],
 )
@@ -259,7 +262,7 @@ def test_detection_time_without_jitter_matches_the_formula() -> None:
         ({"trials": 0}, "trials=0: must be a whole number from 1"),
         ({"seed": -1}, "seed=-1: must be a whole number from 0"),
         ({"threads": -1}, "threads=-1: must be a whole number from 0"),
-        ({"observe_ms": 0}, "observe_ms=0: must be above 0"),
+        ({"observe_ms": 0}, "observe_ms=0: must be a number of milliseconds above 0"),
         ({"observe_ms": math.inf}, "observe_ms=inf: must be a number of milliseconds"),
         ({"warm_up_ms": -1, "detectors": "phi"}, "warm_up_ms=-1"),
         ({"horizon_ms": math.nan, "detectors": "phi"}, "horizon_ms=nan"),

@@ -213,7 +213,7 @@ def test_grids_zips_and_latin_hypercubes_give_the_right_points() -> None:
         ({"over": {"network.loss_probability": [2]}}, "network.loss_probability=2"),
         ({"over": {"machine.write_delay_ms": [-1]}}, "machine.write_delay_ms=-1"),
         ({"over": {"experiment.when": [1]}}, "experiment.when: leader_crash takes"),
-        ({"over": {"experiment.at": [2]}}, "experiment.at=2: must be from 0 to 1"),
+        ({"over": {"experiment.at": [2]}}, "experiment.at=2: must be a number from 0 to 1"),
         ({"over": {"experiment.leader": [9]}}, "leader=9: must be a whole number from 1 to 5"),
         ({"over": {"config.seed": [1]}}, "config.seed: must be one of write_mode"),
         ({"over": {"config.write_mode": ["x"]}}, "write_mode"),

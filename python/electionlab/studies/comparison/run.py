@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
 from electionlab._util.progress import counted
-from electionlab._util.validation import above_zero, whole_number
+from electionlab._util.validation import real_number, whole_number
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.studies.comparison.faults import FAULTS
@@ -391,7 +391,7 @@ def compare(
     Raises:
         ValueError: An argument is out of range, or a protocol unknown.
     """
-    timeout_ms = above_zero("timeout_ms", timeout_ms)
+    timeout_ms = real_number("timeout_ms", timeout_ms, above=0)
     subjects, nodes = _subjects(protocols, nodes, timeout_ms)
     runs = whole_number("runs", runs, 1, 10**6)
     trials = whole_number("trials", trials, 1, 10**6)

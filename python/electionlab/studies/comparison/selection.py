@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text
 from electionlab._util.progress import counted
-from electionlab._util.validation import MAX_MS, above_zero, no_such, whole_number
+from electionlab._util.validation import MAX_MS, no_such, real_number, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
 from electionlab.model.user_protocol import UserProtocol
@@ -291,9 +291,9 @@ def requirements(
     runs = whole_number("runs", runs, 1, 10**7)
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
-    timeout_ms = above_zero("timeout_ms", timeout_ms)
-    end_ms = 1000 * above_zero("seconds", seconds)
-    patience_ms = 1000 * above_zero("patience_s", patience_s)
+    timeout_ms = real_number("timeout_ms", timeout_ms, above=0)
+    end_ms = 1000 * real_number("seconds", seconds, above=0)
+    patience_ms = 1000 * real_number("patience_s", patience_s, above=0)
     spans = {"timeout_ms": timeout_ms, "seconds": end_ms, "patience_s": patience_ms}
     for name, span_ms in spans.items():
         if span_ms > MAX_MS / 3:

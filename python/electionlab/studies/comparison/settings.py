@@ -9,7 +9,7 @@ from typing import Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.validation import above_zero
+from electionlab._util.validation import real_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
 from electionlab.model.user_protocol import UserProtocol
@@ -96,7 +96,7 @@ def comparable(
     Raises:
         ValueError: There is no such protocol, or the number is out of range.
     """
-    t = above_zero("timeout_ms", timeout_ms)
+    t = real_number("timeout_ms", timeout_ms, above=0)
     timeouts = _COMPARABLE[name](t) if name in _COMPARABLE else {}
     return make_protocol(name, nodes, timeouts | options)
 

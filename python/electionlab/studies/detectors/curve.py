@@ -23,7 +23,7 @@ import numpy.typing as npt
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.validation import milliseconds
+from electionlab._util.validation import milliseconds, real_number
 from electionlab.delays import lognormal
 from electionlab.experiments import watch
 from electionlab.model.network import Machine, Network
@@ -213,10 +213,7 @@ def _read_detectors(
         if name not in PARAMETERS:
             raise ValueError(f"detectors={name!r}: must be some of {', '.join(PARAMETERS)}")
         points = DEFAULT_VALUES[name] if given is None else tuple(given)
-        for value in points:
-            if isinstance(value, (bool, str)) or not math.isfinite(value):
-                raise ValueError(f"detectors[{name!r}]={value!r}: must be a finite number")
-        values[name] = tuple(float(value) for value in points)
+        values[name] = tuple(real_number(f"detectors[{name!r}]", value) for value in points)
     if not any(values.values()):
         raise ValueError("detectors={}: must name at least one, with a value")
     return values

@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from electionlab._util.validation import above_zero
+from electionlab._util.validation import real_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
@@ -187,7 +187,7 @@ def agreement_ms(protocol: Protocol | UserProtocol, faults_ms: float) -> float:
     The bound assumes that all nodes are up, and that every message arrives within 10 ms.
     """
     if isinstance(protocol, UserProtocol):
-        return above_zero("agrees_within_ms", protocol.agrees_within_ms)
+        return real_number("agrees_within_ms", protocol.agrees_within_ms, above=0)
     if protocol.name not in GUARANTEES:
         return DEFAULT_BOUND_MS
     defaults = {option["name"]: option["default"] for option in protocol.about["options"]}

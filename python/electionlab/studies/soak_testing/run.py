@@ -27,7 +27,7 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, counted, show_status
-from electionlab._util.validation import above_zero, path_of, truth, whole_number
+from electionlab._util.validation import path_of, real_number, truth, whole_number
 from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
 from electionlab.cluster.cluster import Cluster, make_config
@@ -501,7 +501,7 @@ def soak(
     schedules = _schedules(
         protocols,
         kinds,
-        None if within_ms is None else above_zero("within_ms", within_ms),
+        None if within_ms is None else real_number("within_ms", within_ms, above=0),
         whole_number("seed", seed, 0, 2**62),
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import numbers
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -11,7 +10,7 @@ import numpy as np
 
 from electionlab._util.call_errors import explained
 from electionlab._util.text import listed
-from electionlab._util.validation import above_zero, milliseconds, no_such, whole_number
+from electionlab._util.validation import milliseconds, no_such, real_number, whole_number
 from electionlab.delays import DelayLike
 from electionlab.sweeps.estimates import Estimate, estimate
 from electionlab.tools.advise.conditions import (
@@ -103,11 +102,11 @@ def advise(
     if not isinstance(system, str) or system not in SYSTEMS:
         raise no_such("system", system, SYSTEMS)
     product = SYSTEMS[system]
-    tolerated = above_zero("tolerated_per_month", tolerated_per_month)
+    tolerated = real_number("tolerated_per_month", tolerated_per_month, above=0)
     given = dict(zip(_DEFAULTS, (round_trip_ms, fsync_ms, writes_per_second), strict=True))
     given, note, warnings, observed = read_metrics(product.family, metrics, given, members)
     if observed_per_month is not None:
-        changes = _number("observed_per_month", observed_per_month, 10**7)
+        changes = real_number("observed_per_month", observed_per_month, at_least=0, at_most=10**7)
         observed = Observed(changes, HOURS_PER_MONTH)
     rates = {"pauses_per_hour": pauses_per_hour, "api_outages_per_hour": api_outages_per_hour}
     measured = {name for name, value in (given | rates).items() if value is not None}
@@ -159,17 +158,6 @@ def advise(
     )
 
 
-def _number(name: str, value: Any, most: float) -> float:
-    if (
-        isinstance(value, bool)
-        or not isinstance(value, numbers.Real)
-        or not 0 <= float(value) <= most
-    ):
-        percent = f" ({most:.0%})" if most < 1 else ""
-        raise ValueError(f"{name}={value!r}: must be a number from 0 to {most:,}{percent}")
-    return float(value)
-
-
 def _read_stalls(
     name: str, length: Measured, per_hour: float | None, spread: float
 ) -> list[Stalls]:
@@ -180,7 +168,9 @@ def _read_stalls(
             f"{name}_ms={length!r}, {name}s_per_hour={per_hour!r}: give both or neither"
         )
     time = Time(f"{name}_ms", length, spread)
-    return [Stalls(name, time, _number(f"{name}s_per_hour", per_hour, 10**6))]
+    return [
+        Stalls(name, time, real_number(f"{name}s_per_hour", per_hour, at_least=0, at_most=10**6))
+    ]
 
 
 def _read_outages(
@@ -229,7 +219,7 @@ def _read_conditions(
     for name, time in (("fsync_ms", fsync), *(("round_trip_ms", trip) for trip in trips.values())):
         if time.p99 > 30_000:
             raise ValueError(f"{name}={time}: must be at most 30 s at p99")
-    writes = _number("writes_per_second", given["writes_per_second"], 10**6)
+    writes = real_number("writes_per_second", given["writes_per_second"], at_least=0, at_most=10**6)
     # Limit the write rate to the number of fsyncs that the disk can complete per second. Extra
     # writes cause no extra fsyncs, because queued writes share one fsync.
     writes = min(writes, 1000 / max(float(fsync.delay.sample_ms(10_000).mean()), 1e-3))
@@ -238,7 +228,7 @@ def _read_conditions(
     return Conditions(
         members=members,
         round_trips=trips,
-        loss=_number("loss_probability", loss, 0.3),
+        loss=real_number("loss_probability", loss, at_least=0, at_most=0.3),
         fsync=fsync,
         writes_per_second=writes,
         stalls=tuple(stalls),

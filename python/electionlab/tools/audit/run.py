@@ -14,7 +14,7 @@ from pathlib import Path
 
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
-from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
+from electionlab._util.validation import path_of, real_number, whole_number
 from electionlab.tools.audit.all_down import with_outage_of_all
 from electionlab.tools.audit.causes import after_unseen_leader, judge
 from electionlab.tools.audit.changes import Change, Evidence, Leaderless, Member, iso
@@ -79,7 +79,7 @@ def audit(
         ['paused', 'disk', 'quorum']
     """
     timeout, beat = (
-        None if value is None else above_zero(name, milliseconds(name, value)) / 1e3
+        None if value is None else real_number(name, value, above=0) / 1e3
         for name, value in (
             ("election_timeout_ms", election_timeout_ms),
             ("heartbeat_ms", heartbeat_ms),

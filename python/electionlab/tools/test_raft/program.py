@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.validation import above_zero, whole_number
+from electionlab._util.validation import real_number, whole_number
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.tools.test_raft.judge import CHECKED, NO_CRASH, Judge
@@ -103,7 +103,7 @@ class Program(UserProtocol):
         super().__init__(whole_number("nodes", nodes, 1, MAX_SERVERS))
         self.command = [os.fspath(word) for word in command]
         self.env = None if env is None else {name: os.fspath(env[name]) for name in env}
-        self.timeout_s = above_zero("timeout_s", timeout_s)
+        self.timeout_s = real_number("timeout_s", timeout_s, above=0)
         self.memory_mb = whole_number("memory_mb", memory_mb, 1)
         launch = functools.partial(Process, self.command, self.env, self.timeout_s, self.memory_mb)
         self._replicas = Replicas(launch, self.nodes, self.messages)

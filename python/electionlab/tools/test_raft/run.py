@@ -18,7 +18,7 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.progress import CountCallback, counted, show_status
 from electionlab._util.text import counted as count_noun
-from electionlab._util.validation import above_zero, no_such, truth, whole_number
+from electionlab._util.validation import no_such, real_number, truth, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.tools.test_raft import EXAMPLE, course, safety
 from electionlab.tools.test_raft import progress as liveness
@@ -98,8 +98,8 @@ def test_raft(
         raise ValueError(f"schedule={schedule!r}: needs a log, so election_only must be False")
     if not truth("restarts", restarts) and schedule and SCHEDULES[schedule].needs_restart:
         raise ValueError(f"schedule={schedule!r}: needs a restart, so restarts must be True")
-    above_zero("time_limit_s", time_limit_s)
-    timeout_s = above_zero("timeout_s", timeout_s)
+    time_limit_s = real_number("time_limit_s", time_limit_s, above=0)
+    timeout_s = real_number("timeout_s", timeout_s, above=0)
     memory_mb = whole_number("memory_mb", memory_mb, 1)
     given = _command_words(program)
     options = ["--election-only"] if election_only else []
