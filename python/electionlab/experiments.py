@@ -54,7 +54,7 @@ TimedAction = tuple[Any, Action]
 FIRST = "first"
 
 
-def _fraction(name: str, value: Any) -> float | tuple[float, float]:
+def _read_fraction(name: str, value: Any) -> float | tuple[float, float]:
     """Validates a fraction from 0 to 1, or a (low, high) range of such fractions."""
     if not isinstance(value, (tuple, list)):
         return real_number(name, value, at_least=0, at_most=1)
@@ -64,7 +64,7 @@ def _fraction(name: str, value: Any) -> float | tuple[float, float]:
     return ends[0], ends[1]
 
 
-def _span(name: str, value: Any) -> float | tuple[float, float]:
+def _read_time_span(name: str, value: Any) -> float | tuple[float, float]:
     """Validates a time in ms, or a (low, high) range of times."""
     if not isinstance(value, (tuple, list)):
         return milliseconds(name, value)
@@ -74,13 +74,13 @@ def _span(name: str, value: Any) -> float | tuple[float, float]:
     return ends[0], ends[1]
 
 
-def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[float, float]:
+def _add_time_span(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[float, float]:
     if isinstance(by_ms, tuple):
         return at_ms + by_ms[0], at_ms + by_ms[1]
     return at_ms + by_ms
 
 
-def _member(name: str, node: Label, protocol: Any) -> Label:
+def _check_member(name: str, node: Label, protocol: Any) -> Label:
     """Validates that the argument ``name`` is one of the protocol's members."""
     if isinstance(protocol.nodes_as_given, int):
         return whole_number(name, node, 1, protocol.nodes)
@@ -108,7 +108,7 @@ def _ping_interval(options: Mapping[str, Any]) -> float:
 
 
 # The time between a leader's signs of life, for the protocols that do not call them heartbeats.
-_INTERVALS: dict[str, Callable[[Mapping[str, Any]], float]] = {
+_HEARTBEAT_INTERVALS: dict[str, Callable[[Mapping[str, Any]], float]] = {
     "etcd_recipe": lambda options: options["session_ttl_ms"] / 3,
     "garcia_molina": lambda options: options["check_interval_ms"],
     "invitation": lambda options: options["check_interval_ms"],
@@ -150,10 +150,10 @@ def heartbeat_interval_of(
 
 
 def _own_interval(protocol: Any) -> float:
-    """Returns the protocol's entry in `_INTERVALS` in ms, or 0 if it has none."""
+    """Returns the protocol's entry in `_HEARTBEAT_INTERVALS` in ms, or 0 if it has none."""
     name = protocol.name.removesuffix("_with_workload")
-    is_listed = isinstance(protocol, Protocol) and name in _INTERVALS
-    return float(_INTERVALS[name](protocol.options)) if is_listed else 0.0
+    is_listed = isinstance(protocol, Protocol) and name in _HEARTBEAT_INTERVALS
+    return float(_HEARTBEAT_INTERVALS[name](protocol.options)) if is_listed else 0.0
 
 
 @explained
@@ -219,7 +219,7 @@ class Experiment:
             return None
         if leader == FIRST and FIRST not in protocol.labels:
             return _first_that_may_lead(protocol)
-        return _member("leader", leader, protocol)
+        return _check_member("leader", leader, protocol)
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns the experiment's faults and other actions as (time, action) pairs.
@@ -326,7 +326,7 @@ class WithLeader(Experiment):
     warm_up_ms: float = 0.0
 
     def _check(self) -> None:
-        object.__setattr__(self, "at", _fraction("at", self.at))
+        object.__setattr__(self, "at", _read_fraction("at", self.at))
         whole_number("after_heartbeats", self.after_heartbeats, 0, 10**6)
         milliseconds("warm_up_ms", self.warm_up_ms)
         if self.heartbeat_interval_ms is not None:
@@ -433,7 +433,7 @@ class Partition(WithLeader):
         at: Any = self.at
         if isinstance(at, tuple):
             raise ValueError(f"at={at!r}: must be a number from 0 to 1 here, not a range")
-        object.__setattr__(self, "lasting_ms", _span("lasting_ms", self.lasting_ms))
+        object.__setattr__(self, "lasting_ms", _read_time_span("lasting_ms", self.lasting_ms))
         if self.leader is None:
             raise ValueError("leader=None: must be a node here, which the partition cuts off")
         if self.leader_side is not None:
@@ -445,7 +445,7 @@ class Partition(WithLeader):
             raise ValueError(f"nodes={protocol.nodes}: must be at least 2 for a partition")
         side, others = self._sides(protocol)
         at = cast("float", self.moment_ms(protocol))
-        return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
+        return [(at, partition_action(side, others)), (_add_time_span(at, self.lasting_ms), heal())]
 
     def _sides(self, protocol: Any) -> tuple[list[Label], list[Label]]:
         """Returns the nodes on the leader's side, and those on the other side."""
@@ -507,7 +507,7 @@ class RollingRestart(Experiment):
     leader_goes: str = "last"
 
     def _check(self) -> None:
-        object.__setattr__(self, "start_ms", _span("start_ms", self.start_ms))
+        object.__setattr__(self, "start_ms", _read_time_span("start_ms", self.start_ms))
         if isinstance(self.start_ms, tuple):
             raise ValueError(f"start_ms={self.start_ms!r}: must be a number here, not a range")
         milliseconds("down_ms", self.down_ms)
@@ -579,9 +579,9 @@ class Watch(Experiment):
         names = ("warm_up_ms", "observe_ms", "horizon_ms")
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms, any_phase=True)
         own = {name: getattr(self, name) for name in names}
-        return {"watch": {**self._ids(protocol), **own, "crash_after_ms": [0.0, interval]}}
+        return {"watch": {**self._engine_ids(protocol), **own, "crash_after_ms": [0.0, interval]}}
 
-    def _ids(self, protocol: Any) -> dict[str, int]:
+    def _engine_ids(self, protocol: Any) -> dict[str, int]:
         """Returns the engine's ids of the watched node and the watcher."""
         if protocol.nodes < 2:
             raise ValueError(f"nodes={protocol.nodes}: must be at least 2 to watch a node")
@@ -589,7 +589,7 @@ class Watch(Experiment):
         free = (node for node in protocol.labels if node not in given.values())
         return {
             name: protocol.labels.index(
-                next(free) if node is None else _member(name, node, protocol)
+                next(free) if node is None else _check_member(name, node, protocol)
             )
             + 1
             for name, node in given.items()
@@ -684,9 +684,9 @@ class Schedule(_FunctionExperiment):
         if self.measure_from is not None:
             whole_number("measure_from", self.measure_from, 0)
         if self._function is None:
-            self._read()
+            self._read_actions()
 
-    def _read(self) -> list[TimedAction]:
+    def _read_actions(self) -> list[TimedAction]:
         entries = self.actions(**self.given) if callable(self.actions) else self.actions
         if isinstance(entries, (str, bytes, Mapping)) or not isinstance(entries, Iterable):
             raise ValueError(f"actions={entries!r}: must be a list of (at_ms, action)")
@@ -700,14 +700,14 @@ class Schedule(_FunctionExperiment):
                     f"actions={entry!r}: must be (at_ms, action), such as "
                     "(500, el.actions.crash('leader'))"
                 )
-            found.append((_span("at_ms", entry[0]), Action(entry[1])))
+            found.append((_read_time_span("at_ms", entry[0]), Action(entry[1])))
         if self.measure_from is not None:
             whole_number("measure_from", self.measure_from, 0, len(found) - 1)
         return found
 
     def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns the user's timed actions."""
-        return self._read()
+        return self._read_actions()
 
     def measured(self) -> tuple[int, bool]:
         """Says when measuring starts, and whether to skip simulations that keep their leader.

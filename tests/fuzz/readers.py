@@ -32,7 +32,7 @@ from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.sweeps import journal
-from electionlab.sweeps.result import _METADATA, Sweep
+from electionlab.sweeps.result import _METADATA_KEY, Sweep
 from electionlab.tools import conform as conformance
 from electionlab.tools.advise.prometheus import read_metrics
 from electionlab.tools.logs.roles import RoleObservation
@@ -266,7 +266,7 @@ def _read_result(data: bytes) -> bool:
         }
     )
     path = _file("result.parquet", b"")
-    parquet.write_table(table.replace_schema_metadata({_METADATA: data}), path)
+    parquet.write_table(table.replace_schema_metadata({_METADATA_KEY: data}), path)
     try:
         result = Sweep.read_parquet(path)
         result.to_frame()
@@ -281,7 +281,7 @@ def _results() -> list[bytes]:
     result = el.sweep(el.Raft(3), over={"nodes": [3]}, trials=2, seed=1, progress=False)
     path = _file("good.parquet", b"")
     result.to_parquet(path)
-    return [parquet.read_metadata(path).metadata[_METADATA]]
+    return [parquet.read_metadata(path).metadata[_METADATA_KEY]]
 
 
 # --- logs of real servers -------------------------------------------------------------------------

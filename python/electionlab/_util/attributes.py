@@ -73,7 +73,7 @@ _NAMESPACES = (
 _MAX_LISTED = 40
 
 
-def _plain(name: str) -> str:
+def _normalise_name(name: str) -> str:
     return name.replace("_", "").lower()
 
 
@@ -102,13 +102,13 @@ def no_attribute(
     ours = [
         each
         for theirs, words in _SYNONYMS.items()
-        if _plain(text) in _plain(theirs).split()
+        if _normalise_name(text) in _normalise_name(theirs).split()
         for each in words.split()
     ]
     # There are so many names elsewhere that some are similar by chance, so ask for more there.
     alike = [each for each in paths if each[:2].lower() == text[:2].lower()]
     found = (
-        [each for each in paths if _plain(each) == _plain(text)][-1:]
+        [each for each in paths if _normalise_name(each) == _normalise_name(text)][-1:]
         or [each for each in ours if each in names]
         or [each for each in ours if each in paths]
         or [each for each in [closest(text, names) or closest(text, alike)] if each]
@@ -158,10 +158,10 @@ class _LazyMessage:
     """An error's message that is written only if somebody reads it."""
 
     def __init__(self, write: Callable[[], str]) -> None:
-        self._write = write
+        self._write_message = write
 
     def __str__(self) -> str:
-        return self._write()
+        return self._write_message()
 
     def __repr__(self) -> str:
         return repr(str(self))

@@ -39,25 +39,27 @@ def explained(target: C) -> C:
     The methods in ``_CALLED_BY_ENGINE`` are not wrapped, because they run in every event.
     """
     if not isinstance(target, type):
-        return cast(C, _wrapped(target, target.__name__))
+        return cast(C, _wrap_function(target, target.__name__))
     for name, method in list(vars(target).items()):
         if name in getattr(target, "_CALLED_BY_ENGINE", ()):
             continue
         if name == "__init__":
-            setattr(target, name, _wrapped(method, target.__name__, target))
+            setattr(target, name, _wrap_function(method, target.__name__, target))
         elif name.startswith("_"):
             continue
         elif inspect.isfunction(method):
-            setattr(target, name, _wrapped(method, f"{target.__name__}.{name}"))
+            setattr(target, name, _wrap_function(method, f"{target.__name__}.{name}"))
         elif isinstance(method, classmethod):
-            wrapped = _wrapped(method.__func__, f"{target.__name__}.{name}")
+            wrapped = _wrap_function(method.__func__, f"{target.__name__}.{name}")
             setattr(target, name, classmethod(wrapped))
     if not any(hasattr(target, name) for name in ("__getattr__", "_FAST_ATTRIBUTES")):
         suggest_attributes(target)
     return cast(C, target)
 
 
-def _wrapped(function: Callable[P, T], name: str, described_by: object = None) -> Callable[P, T]:
+def _wrap_function(
+    function: Callable[P, T], name: str, described_by: object = None
+) -> Callable[P, T]:
     """Wraps a function so that invalid calls raise a helpful error.
 
     Args:
@@ -106,7 +108,7 @@ def _signature_mismatch(
         if argument not in names and not any(p.kind is p.VAR_KEYWORD for p in taken):
             if not names:
                 return f"{argument}={value!r}: {name} takes no arguments"
-            if home := _home(function, argument, value, (*args, *given.values())):
+            if home := _keyword_hint(function, argument, value, (*args, *given.values())):
                 return f"{argument}={value!r}: {name} takes it as part of another argument: {home}"
             return f"{argument}={value!r}: {meant(argument, names, f'{name} takes')}"
     placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
@@ -128,11 +130,13 @@ def _signature_mismatch(
         and p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)
         and p.name not in (*placed[: len(args)], *given)
     ]
-    about = _documented(described_by, missing[0]) or f"; it takes {', '.join(names)}"
+    about = _argument_description(described_by, missing[0]) or f"; it takes {', '.join(names)}"
     return f"{missing[0]}: must be given to {name}{about}"
 
 
-def _home(function: Callable[..., Any], keyword: str, value: Any, given: Sequence[Any]) -> str:
+def _keyword_hint(
+    function: Callable[..., Any], keyword: str, value: Any, given: Sequence[Any]
+) -> str:
     """Shows how to pass an unknown keyword that belongs to one of the function's other arguments.
 
     Returns "" if it belongs to none of them.
@@ -210,7 +214,7 @@ def _listed(names: Sequence[str]) -> str:
     return f"only {', '.join(names)}" if names else "nothing"
 
 
-def _documented(described_by: object, argument: str) -> str:
+def _argument_description(described_by: object, argument: str) -> str:
     """Returns the description of an argument in the docstring of ``described_by``, or ""."""
     text = inspect.getdoc(described_by) or ""
     found = re.search(rf"^ +{argument}: (.*(?:\n {{8,}}.*)*)", text, re.MULTILINE)

@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-_ATOMS = (type(None), bool, int, float, complex, str, bytes, type(...))
+_ATOMIC_TYPES = (type(None), bool, int, float, complex, str, bytes, type(...))
 
 # Entries of a class that do not affect what it does. Python adds some of them later, for example
 # when an instance is first pickled.
-_BOOKKEEPING = frozenset({
+_BOOKKEEPING_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__slotnames__", "__annotations__",
     "__annotate_func__", "__annotations_cache__", "__firstlineno__", "__dataclass_fields__",
     "__orig_bases__", "_abc_impl",
@@ -44,7 +44,7 @@ def _hash(value: Any, inside: tuple[int, ...]) -> str:
     waiting = [value]
     while waiting:
         item = waiting.pop()
-        if type(item) in _ATOMS:
+        if type(item) in _ATOMIC_TYPES:
             text = item if type(item) is bytes else repr(item).encode()
             digest.update(f"{type(item).__name__} {len(text)}:".encode() + text)
         elif id(item) in seen:
@@ -54,7 +54,7 @@ def _hash(value: Any, inside: tuple[int, ...]) -> str:
             if type(item) not in (tuple, frozenset, types.CodeType):
                 seen[id(item)] = len(seen), item
             if not isinstance(item, (set, frozenset)):
-                parts = _parts(item)
+                parts = _behaviour_parts(item)
             elif id(item) in inside:
                 parts = []
             else:
@@ -65,7 +65,7 @@ def _hash(value: Any, inside: tuple[int, ...]) -> str:
     return digest.hexdigest()[:32]
 
 
-def _parts(item: Any) -> list[Any]:
+def _behaviour_parts(item: Any) -> list[Any]:
     """Returns the objects that determine how ``item`` behaves."""
     if type(item) in (tuple, list):
         return list(item)
@@ -78,13 +78,13 @@ def _parts(item: Any) -> list[Any]:
     if isinstance(item, types.FunctionType):
         return _function_parts(item)
     if isinstance(item, types.ModuleType):
-        return [item.__name__, _installed_version(item.__name__) or _source(item)]
+        return [item.__name__, _installed_version(item.__name__) or _compiled_contents(item)]
     if isinstance(item, type):
         version = _installed_version(item.__module__)
         # A class that was made by a call, such as types.new_class, names the maker's module.
         if version and id(getattr(sys.modules.get(item.__module__), item.__name__, 0)) == id(item):
             return [item.__module__, item.__qualname__, version]
-        own = [entry for entry in vars(item).items() if entry[0] not in _BOOKKEEPING]
+        own = [entry for entry in vars(item).items() if entry[0] not in _BOOKKEEPING_ATTRIBUTES]
         return [item.__name__, item.__bases__, *own]
     if isinstance(item, property):
         return [item.fget, item.fset]
@@ -124,7 +124,7 @@ def _function_parts(function: types.FunctionType) -> list[Any]:
         if step.opname in ("LOAD_GLOBAL", "LOAD_NAME") and step.argval in function.__globals__:
             used.append(function.__globals__[step.argval])
         elif step.opname == "IMPORT_NAME":
-            used += _imported(step.argval, function.__globals__.get("__package__"))
+            used += _imported_modules(step.argval, function.__globals__.get("__package__"))
         elif step.opname in ("LOAD_ATTR", "LOAD_METHOD", "IMPORT_FROM"):
             names.append(step.argval)
     # Follow `helpers.measure` into the user's own modules. The loop also sees what it appends.
@@ -146,7 +146,7 @@ def _instructions(code: types.CodeType) -> Iterator[dis.Instruction]:
             yield from _instructions(constant)
 
 
-def _imported(name: str, package: str | None) -> list[types.ModuleType]:
+def _imported_modules(name: str, package: str | None) -> list[types.ModuleType]:
     """Returns the modules that an import statement inside a function may mean."""
     found = []
     for path in (name, f".{name}"):
@@ -155,7 +155,7 @@ def _imported(name: str, package: str | None) -> list[types.ModuleType]:
     return found
 
 
-def _source(module: types.ModuleType) -> bytes:
+def _compiled_contents(module: types.ModuleType) -> bytes:
     """Returns the contents of a compiled module, whose functions have no bytecode to look at."""
     file = getattr(module, "__file__", None) or ".py"
     return b"" if file.endswith(".py") else Path(file).read_bytes()

@@ -31,9 +31,9 @@ MAX_ENTRIES = 100_000
 MAX_NESTING = 3
 #: `tarfile` reads a whole header into memory, however long it claims to be.
 _MAX_HEADER = 100_000
-_BLOCK = 1 << 20
+_BLOCK_BYTES = 1 << 20
 #: What the standard library raises for damaged archives.
-_DAMAGE = (
+_DAMAGE_ERRORS = (
     EOFError, OSError, ValueError, OverflowError, IndexError, RuntimeError, struct.error,
     zlib.error, zipfile.BadZipFile, tarfile.TarError,
 )  # fmt: skip
@@ -66,7 +66,7 @@ def log_files(name: str, path: str | os.PathLike[str]) -> Iterator[Entry]:
                 if not (inherited and stat.S_ISFIFO(found.st_mode)):
                     require_regular_file(found, path)
             except UntrustedFileError as error:
-                yield name, _refusal(str(error))
+                yield name, _refusing_blocks(str(error))
                 return
             file, size = stack.enter_context(open(path, "rb")), found.st_size
         yield from _Unpacker(size).entries(name, file, 0)
@@ -77,23 +77,23 @@ class _Stream(io.RawIOBase):
 
     def __init__(self, file: Any, unpacker: _Unpacker, *, unpacked: bool) -> None:
         self._read = getattr(file, "read1", file.read)
-        self._unpacker, self._unpacked = unpacker, unpacked
+        self._unpacker, self._is_unpacked = unpacker, unpacked
         self.allowed = math.inf
-        self.head = self._unread = b""
-        while len(self.head) < 512 and (data := self._next(512)):
+        self.head = self._unread_bytes = b""
+        while len(self.head) < 512 and (data := self._read_block(512)):
             self.head += data
-        self._unread = self.head
+        self._unread_bytes = self.head
 
     def read(self, size: int = -1) -> bytes:
-        data, self._unread = self._unread[:size], self._unread[size:]
-        return data or self._next(size)
+        data, self._unread_bytes = self._unread_bytes[:size], self._unread_bytes[size:]
+        return data or self._read_block(size)
 
-    def _next(self, size: int) -> bytes:
+    def _read_block(self, size: int) -> bytes:
         data: bytes = self._read(size)
         self.allowed -= len(data)
         if self.allowed < 0:
             raise UntrustedFileError("a header in the archive is too long")
-        self._unpacker.count(len(data), unpacked=self._unpacked)
+        self._unpacker.count(len(data), unpacked=self._is_unpacked)
         return data
 
 
@@ -101,14 +101,16 @@ class _Unpacker:
     """Unpacks one file. Everything in the file counts towards the same limits."""
 
     def __init__(self, size: int) -> None:
-        self._size, self._packed, self._unpacked, self._entries = size, 0, 0, 0
+        self._size, self._packed_bytes, self._unpacked_bytes, self._entry_count = size, 0, 0, 0
         self._is_archive = False
 
     def count(self, size: int, *, unpacked: bool) -> None:
-        self._unpacked += size * unpacked
-        self._packed += size * (not unpacked)  # the size of a pipe is not known in advance
-        limit = MAX_BYTES + MAX_RATIO * max(self._size, self._packed)
-        if self._is_archive and self._unpacked > limit:
+        if unpacked:
+            self._unpacked_bytes += size
+        else:
+            self._packed_bytes += size  # the size of a pipe is not known in advance
+        limit = MAX_BYTES + MAX_RATIO * max(self._size, self._packed_bytes)
+        if self._is_archive and self._unpacked_bytes > limit:
             raise UntrustedFileError(f"the archive unpacks to over {MAX_RATIO} times its size")
 
     def entries(self, name: str, file: Any, depth: int) -> Iterator[Entry]:
@@ -127,19 +129,21 @@ class _Unpacker:
             on_disk = not depth and kind == "file" and self._size
             self._is_archive, kind = True, "archive"
             if is_zip:
-                yield from self._zip(name, file if on_disk else _in_memory(stream), depth + 1)
+                yield from self._zip_entries(
+                    name, file if on_disk else _in_memory(stream), depth + 1
+                )
             else:
-                yield from self._tar(name, stream, depth + 1)
-        except _DAMAGE as error:
-            yield name, _refusal(_reason(error, kind))
+                yield from self._tar_entries(name, stream, depth + 1)
+        except _DAMAGE_ERRORS as error:
+            yield name, _refusing_blocks(_describe_damage(error, kind))
 
     def _count_entry(self) -> None:
         self.count(0, unpacked=True)
-        self._entries += 1
-        if self._entries > MAX_ENTRIES:
+        self._entry_count += 1
+        if self._entry_count > MAX_ENTRIES:
             raise UntrustedFileError(f"the archive has more than {MAX_ENTRIES:,} entries")
 
-    def _zip(self, name: str, file: Any, depth: int) -> Iterator[Entry]:
+    def _zip_entries(self, name: str, file: Any, depth: int) -> Iterator[Entry]:
         with zipfile.ZipFile(file) as archive:
             for entry in sorted(archive.infolist(), key=lambda entry: entry.filename):
                 self._count_entry()
@@ -147,20 +151,23 @@ class _Unpacker:
                 if entry.filename.endswith("/"):
                     continue
                 if entry.flag_bits & 1:
-                    yield inner, _refusal("it is encrypted")
+                    yield inner, _refusing_blocks("it is encrypted")
                 # `zipfile` unpacks the other methods without a limit on memory.
                 elif entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-                    yield inner, _refusal("it is compressed with another method than deflate")
+                    yield (
+                        inner,
+                        _refusing_blocks("it is compressed with another method than deflate"),
+                    )
                 else:
                     try:
                         opened = archive.open(entry)
-                    except _DAMAGE as error:
-                        yield inner, _refusal(_reason(error, "file"))
+                    except _DAMAGE_ERRORS as error:
+                        yield inner, _refusing_blocks(_describe_damage(error, "file"))
                         continue
                     with opened:
                         yield from self.entries(inner, opened, depth)
 
-    def _tar(self, name: str, stream: Any, depth: int) -> Iterator[Entry]:
+    def _tar_entries(self, name: str, stream: Any, depth: int) -> Iterator[Entry]:
         stream.allowed = _MAX_HEADER
         with tarfile.open(fileobj=stream, mode="r|", errors="replace") as archive:
             while entry := archive.next():
@@ -170,19 +177,19 @@ class _Unpacker:
                     raise UntrustedFileError("the archive has a sparse or damaged entry")
                 if entry.isfile() and (file := archive.extractfile(entry)):
                     yield from self.entries(inner, file, depth)
-                    while file.read(_BLOCK):
+                    while file.read(_BLOCK_BYTES):
                         pass
                 elif entry.size:
                     raise UntrustedFileError("the archive has an entry of an unknown type")
                 elif not entry.isdir():
-                    yield inner, _refusal("it is a link or a device")
+                    yield inner, _refusing_blocks("it is a link or a device")
                 stream.allowed = _MAX_HEADER
 
 
 def _in_memory(stream: _Stream) -> io.BytesIO:
     """Copies a stream, because the table of contents of a zip archive is at its end."""
     copy = io.BytesIO()
-    while data := stream.read(_BLOCK):
+    while data := stream.read(_BLOCK_BYTES):
         copy.write(data)
         if copy.tell() > MAX_BYTES:
             raise UntrustedFileError(
@@ -194,7 +201,7 @@ def _in_memory(stream: _Stream) -> io.BytesIO:
 def _blocks(stream: _Stream, kind: str) -> Iterator[bytes]:
     pending = bytearray()
     try:
-        chunks: Iterator[bytes] = iter(lambda: stream.read(_BLOCK), b"")
+        chunks: Iterator[bytes] = iter(lambda: stream.read(_BLOCK_BYTES), b"")
         # Windows PowerShell writes UTF-16 with a byte order mark.
         if stream.head[:2] in (b"\xff\xfe", b"\xfe\xff"):
             chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
@@ -202,22 +209,22 @@ def _blocks(stream: _Stream, kind: str) -> Iterator[bytes]:
             stream.read(len(codecs.BOM_UTF8))
         for data in chunks:
             pending += data
-            if len(pending) >= _BLOCK:
+            if len(pending) >= _BLOCK_BYTES:
                 end = pending.rfind(b"\n") + 1 or len(pending)
                 yield bytes(pending[:end]).removesuffix(b"\n") + b"\n"
                 del pending[:end]
-    except _DAMAGE as error:
+    except _DAMAGE_ERRORS as error:
         yield bytes(pending[: pending.rfind(b"\n") + 1])
-        raise UntrustedFileError(_reason(error, kind)) from None
+        raise UntrustedFileError(_describe_damage(error, kind)) from None
     if pending:
         yield bytes(pending).removesuffix(b"\n") + b"\n"
 
 
-def _reason(error: Exception, kind: str) -> str:
+def _describe_damage(error: Exception, kind: str) -> str:
     ours = isinstance(error, UntrustedFileError)
     return str(error) if ours else f"the {kind} is truncated or damaged"
 
 
-def _refusal(reason: str) -> Iterator[bytes]:
+def _refusing_blocks(reason: str) -> Iterator[bytes]:
     yield b""
     raise UntrustedFileError(reason)

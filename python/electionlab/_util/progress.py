@@ -28,7 +28,7 @@ BAR_DELAY_S = 2.0
 #: Holds a function that refreshes the current progress bar, or None if no task is reporting
 #: progress. If one task starts another, the inner task calls this function instead of showing a
 #: second bar.
-_outer: ContextVar[Callable[..., None] | None] = ContextVar("outer", default=None)
+_outer_callback: ContextVar[Callable[..., None] | None] = ContextVar("outer", default=None)
 
 
 def bytes_text(count: float) -> str:
@@ -41,7 +41,7 @@ def bytes_text(count: float) -> str:
 
 
 @contextmanager
-def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[Any] | None]]:
+def _delayed_bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[Any] | None]]:
     """Yields a function that returns the progress bar, or None while no bar is shown.
 
     Args:
@@ -49,7 +49,7 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
             task refreshes the enclosing task's bar instead.
         options: Options for tqdm.
     """
-    outer = _outer.get()
+    outer = _outer_callback.get()
     if progress is None and outer is not None:
         yield lambda: outer()
         return
@@ -71,16 +71,16 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
                     shown.set_postfix_str(status, refresh=False)
                 shown.update(0)
 
-        token = _outer.set(keep_alive)
+        token = _outer_callback.set(keep_alive)
         try:
             yield bar
         finally:
-            _outer.reset(token)
+            _outer_callback.reset(token)
 
 
 def show_status(status: str) -> None:
     """Shows beside the current progress bar what a task is doing while its count stands still."""
-    if (keep_alive := _outer.get()) is not None:
+    if (keep_alive := _outer_callback.get()) is not None:
         keep_alive(status)
 
 
@@ -112,11 +112,11 @@ def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountC
     progress bar.
     """
     if callable(progress):
-        with _bar(False):
+        with _delayed_bar(False):
             yield progress
         return
     known = progress if progress is None else truth("progress", progress)
-    with _bar(known, unit=unit, unit_scale=unit == "trial", miniters=0) as shown:
+    with _delayed_bar(known, unit=unit, unit_scale=unit == "trial", miniters=0) as shown:
 
         def draw(finished: int, planned: int) -> None:
             bar = shown()
@@ -138,13 +138,13 @@ def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCa
     yielded. Otherwise the callback draws a progress bar.
     """
     if progress is False or callable(progress):
-        with _bar(False):
+        with _delayed_bar(False):
             yield progress or None
         return
     if progress not in (True, None):
         raise ValueError(f"progress={progress!r}: must be True, False or a function of a dict")
     form = "{n:,} states{postfix} [{elapsed}, {rate_fmt}]"
-    with _bar(progress, unit=" states", bar_format=form, miniters=1) as shown:
+    with _delayed_bar(progress, unit=" states", bar_format=form, miniters=1) as shown:
 
         def draw(p: dict[str, Any]) -> bool:
             if (bar := shown()) is not None:

@@ -109,8 +109,8 @@ def _memory_reader(pid: int) -> Callable[[], int]:
 
 #: Waits for the end of its input, which comes when this process dies, and kills a process group.
 #: On Linux, it also kills the processes whose environment has the mark.
-_GUARD = 'read _; kill -9 "-$1" $(grep -ls "$2" /proc/[0-9]*/environ | cut -d/ -f3)'
-_MARK = "ELECTIONLAB_FAMILY"
+_GUARD_SCRIPT = 'read _; kill -9 "-$1" $(grep -ls "$2" /proc/[0-9]*/environ | cut -d/ -f3)'
+_MARK_VARIABLE = "ELECTIONLAB_FAMILY"
 
 
 class _Census:
@@ -138,7 +138,7 @@ class _Census:
                 process = psutil.Process(pid)
                 members = self.families.get(os.getsid(pid))
                 if members is None:
-                    members = self.families.get(process.environ().get(_MARK), {})
+                    members = self.families.get(process.environ().get(_MARK_VARIABLE), {})
                 members[pid] = process
         # This comes last, because another thread or a finalizer may update in between.
         self.seen, self._taken_at = pids, now
@@ -169,7 +169,7 @@ class ProcessFamily:
         self.first = first = subprocess.Popen(
             command,
             0,
-            env={**env, _MARK: self._mark},
+            env={**env, _MARK_VARIABLE: self._mark},
             start_new_session=True,
             stdin=pipe,
             stdout=pipe,
@@ -180,7 +180,7 @@ class ProcessFamily:
         self._files = [file for file in (first.stdin, first.stdout, first.stderr) if file]
         try:
             self._guard = subprocess.Popen(
-                ["/bin/sh", "-c", _GUARD, "guard", str(first.pid), self._mark],
+                ["/bin/sh", "-c", _GUARD_SCRIPT, "guard", str(first.pid), self._mark],
                 0,
                 env={"PATH": os.defpath},
                 start_new_session=True,

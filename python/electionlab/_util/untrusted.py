@@ -43,7 +43,7 @@ REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
 #: Replaying a trace file may use 500 MB of memory, plus 20 bytes per byte of the file.
 REPLAY_MEMORY, REPLAY_MEMORY_PER_BYTE = 500_000_000, 20
 
-_KINDS = {
+_SPECIAL_FILE_KINDS = {
     stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device",
     stat.S_IFSOCK: "a socket",
 }  # fmt: skip
@@ -81,7 +81,7 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
             data += file.read(limit + 1 - len(data))
     if found.st_size > limit or len(data) > limit:
         raise UntrustedFileError(f"larger than {limit / 1e6:g} MB")
-    return _unpacked(data, limit) if data[:2] == b"\x1f\x8b" else data
+    return _unpack_gzip(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 
 def read_input(limit: int = MAX_BYTES) -> bytes:
@@ -89,7 +89,7 @@ def read_input(limit: int = MAX_BYTES) -> bytes:
     data = sys.stdin.buffer.read(limit + 1)
     if len(data) > limit:
         raise UntrustedFileError(f"the standard input must have at most {limit:,} bytes")
-    return _unpacked(data, limit) if data[:2] == b"\x1f\x8b" else data
+    return _unpack_gzip(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 
 def read_text(path: str | os.PathLike[str], limit: int = MAX_TEXT) -> bytes:
@@ -177,11 +177,11 @@ def require_regular_file(found: os.stat_result, path: str | os.PathLike[str]) ->
     if stat.S_ISDIR(found.st_mode):
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), os.fspath(path))
     if not stat.S_ISREG(found.st_mode):
-        kind = _KINDS.get(stat.S_IFMT(found.st_mode), "something else")
+        kind = _SPECIAL_FILE_KINDS.get(stat.S_IFMT(found.st_mode), "something else")
         raise UntrustedFileError(f"must be a regular file; this is {kind}")
 
 
-def _unpacked(data: bytes, limit: int) -> bytes:
+def _unpack_gzip(data: bytes, limit: int) -> bytes:
     if data.count(b"\x1f\x8b\x08") > _MAX_MEMBERS:
         raise UntrustedFileError(f"a gzip file of more than {_MAX_MEMBERS:,} parts")
     try:
@@ -241,7 +241,7 @@ class ReplayLimit:
     def __init__(self, size: int) -> None:
         self._max_s = REPLAY_S + size / REPLAY_BYTES_PER_S
         self._max_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
-        self._began, self._before = system.thread_time(), system.used_memory()
+        self._start_time_s, self._start_memory = system.thread_time(), system.used_memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
         """Calls ``work(*args)``, and raises an error if the call exceeds the CPU or memory limit.
@@ -256,11 +256,11 @@ class ReplayLimit:
         Raises:
             UntrustedFileError: The replay has exceeded its time or memory limit.
         """
-        if system.thread_time() - self._began > self._max_s:
+        if system.thread_time() - self._start_time_s > self._max_s:
             raise UntrustedFileError(
                 f"its run takes more than {self._max_s:.0f} s, too long for a file of this size"
             )
-        if system.used_memory() - self._before > self._max_bytes:
+        if system.used_memory() - self._start_memory > self._max_bytes:
             raise UntrustedFileError(
                 f"its run takes more than {self._max_bytes / 1e6:.0f} MB, too much for a file of "
                 "this size"

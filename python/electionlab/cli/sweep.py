@@ -431,7 +431,7 @@ def table_of(result: Sweep) -> str:
     wanted = times[:1] or others[:1]
     head = [*result.parameters, "trials", *(f"median {name}" for name in wanted), "censored"]
     rows = [head]
-    swept = result._swept()
+    swept = result._swept_frame()
     found = {}
     for k, total in enumerate(result.trials):
         measured = result.column("measured", point=k).sum()
@@ -448,6 +448,6 @@ def table_of(result: Sweep) -> str:
         )
     width = [max(len(row[column]) for row in rows) for column in range(len(head))]
     lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, width, strict=True)) for row in rows]
-    if wanted and (warning := result._warning(wanted[0], found)):
+    if wanted and (warning := result._summarise_warnings(wanted[0], found)):
         lines.append(f"Warning: {warning}")
     return "\n".join(line.rstrip() for line in lines)

@@ -13,7 +13,7 @@ from electionlab.sweeps.chunks import FLAGS
 Array = npt.NDArray[Any]
 
 # The stages of a failover that a trial waits for, by the experiment's `until`.
-_AWAITED = {
+_AWAITED_STAGES = {
     "elected": ("detection_ms", "elected_ms"),
     "agreed": ("detection_ms", "elected_ms", "followed_ms", "agreed_ms"),
     "horizon": ("detection_ms", "elected_ms", "followed_ms", "agreed_ms"),
@@ -49,10 +49,10 @@ def lower_bounds(
         if measure != "detection_ms":
             return values, None
         experiment = {**experiment["watch"], "until": "elected", "from": 0}
-    elif measure not in _AWAITED["committed"]:
+    elif measure not in _AWAITED_STAGES["committed"]:
         return values, flagged
     until, from_start = experiment.get("until"), experiment.get("from") == -1
-    if measure not in _AWAITED.get(str(until), ()):
+    if measure not in _AWAITED_STAGES.get(str(until), ()):
         return values, None
     if from_start and measure in _ONLY_IN_FAILOVERS:
         return values, None

@@ -187,7 +187,7 @@ def _can_submit(executor: Any) -> bool:
     return callable(getattr(executor, "submit", None))
 
 
-def _workers(executor: Any) -> int:
+def _count_workers(executor: Any) -> int:
     if _is_dask(executor):
         return max(1, int(sum(executor.ncores().values())))
     return int(getattr(executor, "_max_workers", None) or system.usable_threads())
@@ -206,10 +206,12 @@ class Runner:
     def __init__(
         self, executor: Any, threads: int, measures: tuple[str, ...] | None, *, saving: bool
     ) -> None:
-        self._stop = threading.Event()
+        self._stop_requested = threading.Event()
         self._measures = measures
-        self._ended: queue.SimpleQueue[Future[tuple[Columns, float]]] = queue.SimpleQueue()
-        self._pending: dict[Any, tuple[Progress, int, int, int]] = {}
+        self._finished_futures: queue.SimpleQueue[Future[tuple[Columns, float]]] = (
+            queue.SimpleQueue()
+        )
+        self._chunks_in_flight: dict[Any, tuple[Progress, int, int, int]] = {}
         if executor is not None and not (_is_dask(executor) or _can_submit(executor)):
             raise ValueError(
                 f"executor={executor!r}: must be a concurrent.futures.Executor, a "
@@ -218,33 +220,33 @@ class Runner:
         if executor is not None and not system.HAS_THREADS:
             system.warn_of_one_core("executor", executor)
             executor = None
-        self._own = executor is None
+        self._owns_pool = executor is None
         if executor is None:
             self.slots = system.usable_threads(threads)
             # The threads run in parallel, because the engine releases the GIL.
             self._pool: Executor = system.thread_pool(self.slots, "sweep")
         elif _is_dask(executor):
-            self.slots = 2 * _workers(executor)
+            self.slots = 2 * _count_workers(executor)
             self._pool = executor.get_executor(pure=False, retries=MAX_RETRIES)
         else:
-            self.slots = 2 * _workers(executor)
+            self.slots = 2 * _count_workers(executor)
             self._pool = executor
-        self.wanted_s = LONG_S if saving or not self._own else SHORT_S
+        self.wanted_s = LONG_S if saving or not self._owns_pool else SHORT_S
 
     @property
     def busy(self) -> int:
         """The number of batches of trials that were submitted and are not yet collected."""
-        return len(self._pending)
+        return len(self._chunks_in_flight)
 
     def submit(self, progress: Progress, first: int, count: int, losses: int = 0) -> None:
         """Submits ``count`` trials, starting with trial number ``first``, as one batch."""
         work = progress.point.work
         args: list[Any] = [work, progress.point.seed, first, count, self._measures]
-        if self._own:
-            args.append(lambda _: not self._stop.is_set())
+        if self._owns_pool:
+            args.append(lambda _: not self._stop_requested.is_set())
         future = self._pool.submit(run_chunk, *args)
-        self._pending[future] = (progress, first, count, losses)
-        future.add_done_callback(self._ended.put)
+        self._chunks_in_flight[future] = (progress, first, count, losses)
+        future.add_done_callback(self._finished_futures.put)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
         """Waits for a batch of trials to finish, and returns its result.
@@ -256,10 +258,10 @@ class Runner:
             Exception: Any exception that the chunk raised.
         """
         try:
-            future = self._ended.get(timeout=timeout_s)
+            future = self._finished_futures.get(timeout=timeout_s)
         except queue.Empty:
             return None
-        entry = self._pending.pop(future, None)
+        entry = self._chunks_in_flight.pop(future, None)
         if entry is None:
             return None
         progress, first, count, losses = entry
@@ -280,15 +282,15 @@ class Runner:
 
     def stop(self) -> None:
         """Asks trials on local threads to stop soon, and cancels batches that have not started."""
-        self._stop.set()
-        for future in list(self._pending):
+        self._stop_requested.set()
+        for future in list(self._chunks_in_flight):
             if future.cancel():
-                self._pending.pop(future, None)
+                self._chunks_in_flight.pop(future, None)
 
     def close(self) -> None:
         """Shuts down without waiting. Trials that are still running finish in the background."""
         self.stop()
-        if self._own:
+        if self._owns_pool:
             self._pool.shutdown(wait=False, cancel_futures=True)
 
 

@@ -189,7 +189,7 @@ def estimate(
         figure = _share(values, censored, threshold)
     else:
         figure = _quantile(values, censored, level_of(statistic) or 0.5)
-    return with_warning(figure, _without_value(values.size, given))
+    return with_warning(figure, _missing_values_warning(values.size, given))
 
 
 def bounded_mean(values: Array, most: float) -> Estimate:
@@ -203,7 +203,7 @@ def bounded_mean(values: Array, most: float) -> Estimate:
     known = np.clip(values[~np.isnan(values)], 0, most)
     low, high = intervals.of_bounded_mean(known, 0, most) if known.size > 1 else (0.0, most)
     figure = Estimate(figure.value, low, high, known.size, 0)
-    return with_warning(figure, _without_value(known.size, values.size))
+    return with_warning(figure, _missing_values_warning(known.size, values.size))
 
 
 def rate(counts: Array, span: float) -> Estimate:
@@ -212,7 +212,7 @@ def rate(counts: Array, span: float) -> Estimate:
     return Estimate(value, *intervals.of_rate(counts, span), counts.size, 0)
 
 
-def _without_value(known: int, given: int) -> str | None:
+def _missing_values_warning(known: int, given: int) -> str | None:
     if known == given:
         return None
     return f"{given - known:,} of {given:,} trials have no value and are left out"

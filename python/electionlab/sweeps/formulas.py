@@ -46,7 +46,7 @@ def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> 
     Source: Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9.
     """
     waiting = whole_number("waiting", waiting, 1)
-    low, high = _range("election_timeout_ms", election_timeout_ms)
+    low, high = _read_time_range("election_timeout_ms", election_timeout_ms)
     return low + (high - low) / (waiting + 1)
 
 
@@ -171,18 +171,18 @@ def _normal_tail(score: Array) -> Array:
     return np.asarray(np.vectorize(math.erfc, otypes=[float])(score / math.sqrt(2)) / 2)
 
 
-def _log(x: npt.ArrayLike) -> Array:
+def _safe_log(x: npt.ArrayLike) -> Array:
     return np.asarray(np.log(np.maximum(x, 1e-300)))
 
 
 def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Array]:
     scores = np.array([NormalDist().inv_cdf(percent / 100) for percent, _ in pairs])
-    logs = _log([time for _, time in pairs])
+    logs = _safe_log([time for _, time in pairs])
     sigmas = np.diff(logs) / np.diff(scores)
 
     def tail(x: Array) -> Array:
-        piece = np.searchsorted(logs[1:-1], _log(x), side="right")
-        beyond, sigma = _log(x) - logs[piece], sigmas[piece]
+        piece = np.searchsorted(logs[1:-1], _safe_log(x), side="right")
+        beyond, sigma = _safe_log(x) - logs[piece], sigmas[piece]
         smooth = _normal_tail(scores[piece] + beyond / np.maximum(sigma, 1e-100))
         return np.where(sigma > 0, smooth, beyond < 0)
 
@@ -243,7 +243,7 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     if kind == "lognormal":
         median, sigma = float(spec["median_ms"]), float(spec["sigma"])
         corners = [low, low + median * math.exp(-4 * sigma)]
-        return lambda x: _normal_tail((_log(x - low) - _log(median)) / sigma), corners
+        return lambda x: _normal_tail((_safe_log(x - low) - _safe_log(median)) / sigma), corners
     if kind == "percentiles":
         return _survival_of_percentiles(spec["times_ms"]), [time for _, time in spec["times_ms"]]
     scale, shape = float(spec["scale_ms"]), float(spec["shape"])
@@ -380,7 +380,7 @@ def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> 
     return float(mean_ms + deviation_ms * stats.norm.isf(10.0**-threshold))
 
 
-def _range(name: str, value: Any) -> tuple[float, float]:
+def _read_time_range(name: str, value: Any) -> tuple[float, float]:
     ends = tuple(value) if isinstance(value, (tuple, list)) else (value, value)
     if len(ends) != 2 or milliseconds(name, ends[0]) > milliseconds(name, ends[1]):
         raise ValueError(f"{name}={value!r}: must be a time in ms, or a range such as (150, 300)")
@@ -440,7 +440,7 @@ class Setting:
         crash = len(moments) == 1 and moments[0]["action"].get("action") == "crash"
         if not crash or not self.definition["config"].get("initial_leader"):
             return math.nan
-        low, high = _range("at_ms", moments[0]["at_ms"])
+        low, high = _read_time_range("at_ms", moments[0]["at_ms"])
         return (low + high) / 2
 
     @property
@@ -450,7 +450,7 @@ class Setting:
         moments = self.definition["experiment"].get("moments", [])
         if math.isnan(self.lost_at_ms) or math.isnan(interval):
             return math.nan
-        low, high = _range("at_ms", moments[0]["at_ms"])
+        low, high = _read_time_range("at_ms", moments[0]["at_ms"])
         whole = math.floor(low / interval)
         return self.lost_at_ms - whole * interval if high <= (whole + 1) * interval else math.nan
 
@@ -473,7 +473,7 @@ def _split_vote(point: Setting) -> float:
     timeout = point.timeout_range_ms
     if timeout is None or point.nodes < 3 or math.isnan(point.lost_at_ms):
         return math.nan
-    low, high = _range("election_timeout_ms", timeout)
+    low, high = _read_time_range("election_timeout_ms", timeout)
     if high == low or math.isnan(point.delay_ms) or not point.has_equal_voters:
         return math.nan
     return split_vote_probability(point.nodes, point.nodes - 1, point.delay_ms / (high - low))

@@ -21,10 +21,10 @@ Interval = tuple[float, float]
 TAIL = (1 - CONFIDENCE) / 2
 
 _Z = statistics.NormalDist().inv_cdf(1 - TAIL)
-_OPEN: Interval = (-math.inf, math.inf)
+_OPEN_INTERVAL: Interval = (-math.inf, math.inf)
 # Long arrays are processed in blocks of this size, so that they are never copied as a whole.
-_BLOCK = 1 << 18
-_UNKNOWN: Interval = (math.nan, math.nan)
+_BLOCK_SIZE = 1 << 18
+_UNKNOWN_INTERVAL: Interval = (math.nan, math.nan)
 # `of_rate` normally computes its confidence interval from the variance between trials. That
 # variance is unreliable with fewer than _FEW_EVENTS events or fewer than _FEW_TRIALS trials, so
 # `of_rate` then treats the total number of events as a Poisson count.
@@ -33,7 +33,7 @@ _FEW_TRIALS = 10
 
 
 @functools.cache
-def _special() -> Any:
+def _scipy_special() -> Any:
     # scipy.special needs far less time and memory to import than scipy.stats.
     require("scipy")
     from scipy import special
@@ -42,11 +42,11 @@ def _special() -> Any:
 
 
 def _students_t(freedom: int) -> float:
-    return float(_special().stdtrit(freedom, 1 - TAIL))
+    return float(_scipy_special().stdtrit(freedom, 1 - TAIL))
 
 
 @functools.lru_cache(maxsize=4096)
-def _ranks(size: int, level: float) -> tuple[int, int]:
+def _interval_ranks(size: int, level: float) -> tuple[int, int]:
     """Returns where a quantile's confidence interval begins and ends in a sorted sample.
 
     An index of -1 or ``size`` means that this end lies beyond the sample.
@@ -112,9 +112,9 @@ def of_skewed_mean(values: npt.NDArray[Any]) -> Interval:
     interval is open if nothing gives it a scale.
     """
     size = values.size
-    least, most = (float(values.min()), float(values.max())) if size else _OPEN
+    least, most = (float(values.min()), float(values.max())) if size else _OPEN_INTERVAL
     if size < 2 or not math.isfinite(most - least):
-        return _OPEN
+        return _OPEN_INTERVAL
     if least == most == 0:
         return 0.0, math.inf if values.dtype.kind == "f" else unseen_share(size)
     if least == most:
@@ -123,14 +123,14 @@ def of_skewed_mean(values: npt.NDArray[Any]) -> Interval:
     # Measure from the end of the shorter tail, in units of the range.
     origin, unit = (least, most - least) if most - mean >= mean - least else (most, least - most)
     place, squares = 0.0, 0.0
-    for at in range(0, size, _BLOCK):
-        block = (values[at : at + _BLOCK] - origin) / unit
+    for at in range(0, size, _BLOCK_SIZE):
+        block = (values[at : at + _BLOCK_SIZE] - origin) / unit
         place += float(block.sum()) / size
         squares += float(block @ block)
     variance = (squares / size - place**2) / (size - 1) * (_students_t(size - 1) / _Z) ** 2
 
     def gamma(centre: float, spread: float, share: float) -> float:
-        return float(_special().gammaincinv(centre**2 / spread, share)) * spread / centre
+        return float(_scipy_special().gammaincinv(centre**2 / spread, share)) * spread / centre
 
     near = origin + unit * gamma(place, variance, TAIL)
     far = origin + unit * gamma(place + 1 / size, variance + 1 / size**2, 1 - TAIL)
@@ -154,7 +154,7 @@ def of_difference(
 
     value = a[1] - b[1]
     if not math.isfinite(value):
-        return _OPEN
+        return _OPEN_INTERVAL
     return value - combined(a[1] - a[0], b[2] - b[1]), value + combined(a[2] - a[1], b[1] - b[0])
 
 
@@ -165,7 +165,7 @@ def of_mean(values: npt.ArrayLike) -> Interval:
     """
     known = np.asarray(values, dtype=np.float64)
     if known.size < 2:
-        return _UNKNOWN
+        return _UNKNOWN_INTERVAL
     mean = float(known.mean())
     error = float(known.std(ddof=1)) / math.sqrt(known.size)
     half = _students_t(known.size - 1) * error
@@ -221,7 +221,7 @@ def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
     """
     known = np.asarray(values, dtype=np.float64)
     if known.size == 0:
-        return _UNKNOWN
+        return _UNKNOWN_INTERVAL
     low, _, high = quantile_with_ends(known, level)
     return low, high
 
@@ -229,9 +229,9 @@ def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
 def quantile_with_ends(values: npt.NDArray[Any], level: float) -> tuple[float, float, float]:
     """Returns (low, quantile, high) as for `of_quantile`, from at least one value and no NaN."""
     size = values.size
-    low, high = _ranks(size, level)
+    low, high = _interval_ranks(size, level)
     middle = max(0, math.ceil(level * size - 1e-9) - 1)
-    skipped, ordered = _sorted_around(values, max(min(low, middle), 0), min(high + 1, size - 1))
+    skipped, ordered = _sorted_slice(values, max(min(low, middle), 0), min(high + 1, size - 1))
     return (
         float(ordered[low - skipped]) if low >= 0 else -math.inf,
         float(ordered[middle - skipped]),
@@ -239,15 +239,15 @@ def quantile_with_ends(values: npt.NDArray[Any], level: float) -> tuple[float, f
     )
 
 
-def _sorted_around(values: npt.NDArray[Any], first: int, last: int) -> tuple[int, npt.NDArray[Any]]:
+def _sorted_slice(values: npt.NDArray[Any], first: int, last: int) -> tuple[int, npt.NDArray[Any]]:
     """Returns a slice of the sorted values that holds the given indices, after its start index."""
-    if values.size > _BLOCK:
+    if values.size > _BLOCK_SIZE:
         # Every 64th value shows roughly where the slice lies, so only that part must be copied.
         pilot = np.concatenate([[-math.inf], np.sort(values[::64]), [math.inf]])
         margin = 4 * math.isqrt(pilot.size)
         least = pilot[max(first // 64 - margin, 0)]
         most = pilot[min(last // 64 + margin, pilot.size - 1)]
-        blocks = [values[at : at + _BLOCK] for at in range(0, values.size, _BLOCK)]
+        blocks = [values[at : at + _BLOCK_SIZE] for at in range(0, values.size, _BLOCK_SIZE)]
         skipped = sum(int(np.count_nonzero(block < least)) for block in blocks)
         part = np.concatenate([block[(least <= block) & (block <= most)] for block in blocks])
         if skipped <= first and last < skipped + part.size:
@@ -258,8 +258,8 @@ def _sorted_around(values: npt.NDArray[Any], first: int, last: int) -> tuple[int
 
 def of_count(count: int) -> Interval:
     """The exact confidence interval for a Poisson mean, from one count (Garwood 1936)."""
-    low = float(_special().gammaincinv(count, TAIL)) if count else 0.0
-    return low, float(_special().gammaincinv(count + 1, 1 - TAIL))
+    low = float(_scipy_special().gammaincinv(count, TAIL)) if count else 0.0
+    return low, float(_scipy_special().gammaincinv(count + 1, 1 - TAIL))
 
 
 def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
@@ -288,7 +288,7 @@ def of_ratio(above: npt.ArrayLike, below: npt.ArrayLike) -> Interval:
     """
     y, x = np.asarray(above, dtype=np.float64), np.asarray(below, dtype=np.float64)
     if x.sum() == 0 or y.size < 2:
-        return _UNKNOWN
+        return _UNKNOWN_INTERVAL
     ratio = float(y.sum() / x.sum())
     low, high = of_mean((y - ratio * x) / x.mean())
     half = (high - low) / 2

@@ -35,7 +35,7 @@ Columns = dict[str, npt.NDArray[Any]]
 _MAGIC = b"ELSWEEP1"
 # A record's header holds the magic bytes, the size of the JSON description, and the size of the
 # column data.
-_HEAD = struct.Struct("<8sIQ")
+_RECORD_HEADER = struct.Struct("<8sIQ")
 _SUM_BYTES = 16
 #: The maximum size of a record's JSON description. A larger size means that the record is damaged.
 _MAX_JSON = 1 << 26
@@ -48,7 +48,7 @@ class JournalError(ValueError):
     """
 
 
-def _sum(*parts: bytes | memoryview) -> bytes:
+def _checksum(*parts: bytes | memoryview) -> bytes:
     digest = hashlib.blake2b(digest_size=_SUM_BYTES)
     for part in parts:
         digest.update(part)
@@ -60,17 +60,17 @@ def key_of(point: Point) -> str:
 
     The three parts are hashes, so trials of the same settings but other code can be recognised.
     """
-    settings = _sum(canonical_json(point.definition).encode()).hex()
+    settings = _checksum(canonical_json(point.definition).encode()).hex()
     return f"{settings}/{point.code}/{source_hash()}"
 
 
-def _record(about: Mapping[str, Any], columns: Columns) -> bytes:
+def _encode_record(about: Mapping[str, Any], columns: Columns) -> bytes:
     arrays = {n: c.astype(c.dtype.newbyteorder("<"), copy=False) for n, c in columns.items()}
     layout = [[name, array.dtype.str] for name, array in arrays.items()]
     text = json.dumps({**about, "columns": layout}, sort_keys=True).encode()
     payload = b"".join(array.tobytes() for array in arrays.values())
-    head = _HEAD.pack(_MAGIC, len(text), len(payload))
-    return b"".join((head, text, payload, _sum(head, text, payload)))
+    head = _RECORD_HEADER.pack(_MAGIC, len(text), len(payload))
+    return b"".join((head, text, payload, _checksum(head, text, payload)))
 
 
 def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, int] | None:
@@ -78,22 +78,24 @@ def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, i
 
     Returns None if the record is incomplete or damaged.
     """
-    if at + _HEAD.size > len(data):
+    if at + _RECORD_HEADER.size > len(data):
         return None
-    magic, json_bytes, payload_bytes = _HEAD.unpack_from(data, at)
-    end = at + _HEAD.size + json_bytes + payload_bytes + _SUM_BYTES
+    magic, json_bytes, payload_bytes = _RECORD_HEADER.unpack_from(data, at)
+    end = at + _RECORD_HEADER.size + json_bytes + payload_bytes + _SUM_BYTES
     if magic != _MAGIC or json_bytes > _MAX_JSON or end > len(data):
         return None
     body = data[at : end - _SUM_BYTES]
-    if _sum(body) != data[end - _SUM_BYTES : end]:
+    if _checksum(body) != data[end - _SUM_BYTES : end]:
         return None
-    about = parse_json(bytes(data[at + _HEAD.size : at + _HEAD.size + json_bytes]))
+    about = parse_json(
+        bytes(data[at + _RECORD_HEADER.size : at + _RECORD_HEADER.size + json_bytes])
+    )
     if not isinstance(about, dict):
         raise ValueError(f"a record must be a dictionary, not {about!r}")
-    return about, data[at + _HEAD.size + json_bytes : end - _SUM_BYTES], end
+    return about, data[at + _RECORD_HEADER.size + json_bytes : end - _SUM_BYTES], end
 
 
-def _columns(about: Mapping[str, Any], payload: memoryview, count: int) -> Columns:
+def _decode_columns(about: Mapping[str, Any], payload: memoryview, count: int) -> Columns:
     found: Columns = {}
     at = 0
     if not isinstance(count, int) or count < 0:
@@ -131,32 +133,32 @@ class Journal:
             try:
                 require_regular_file(path.stat(), path)
             except UntrustedFileError as error:
-                raise self._refuse(str(error)) from None
+                raise self._journal_error(str(error)) from None
         self._file = system.open_descriptor(path, os.O_RDWR | os.O_CREAT)
         try:
             if not system.try_lock(self._file):
-                raise self._refuse("is in use by another process")
-            self._chunks = list(self._read(dict(identity)))
+                raise self._journal_error("is in use by another process")
+            self._chunks = list(self._read_chunks(dict(identity)))
         except BaseException as error:
             os.close(self._file)
             damage = isinstance(error, (KeyError, TypeError, ValueError, OverflowError))
             if damage and not isinstance(error, JournalError):
-                raise self._refuse(f"was altered: {shown(repr(error))}") from None
+                raise self._journal_error(f"was altered: {shown(repr(error))}") from None
             raise
 
-    def _refuse(self, why: str) -> JournalError:
+    def _journal_error(self, why: str) -> JournalError:
         return JournalError(f"save={str(self.path)!r}: {why}")
 
-    def _read(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
+    def _read_chunks(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
         """Yields each batch of trials that is saved in the journal file.
 
         If the file ends with an incomplete record, that record is then removed from the file.
         """
         if not _MAGIC.startswith(os.read(self._file, len(_MAGIC))):
-            raise self._refuse("is not a sweep journal")
+            raise self._journal_error("is not a sweep journal")
         status = os.fstat(self._file)
         if status.st_size > MAX_BYTES + 1000 * system.stored_bytes(status):
-            raise self._refuse("was altered: it is a sparse file that holds almost no data")
+            raise self._journal_error("was altered: it is a sparse file that holds almost no data")
         with open(self._file, "rb", buffering=0, closefd=False) as file:
             file.seek(0)
             data = memoryview(file.readall())
@@ -165,13 +167,13 @@ class Journal:
             self._refuse_later_records(data, 1)
             # Start from scratch, because the file is new or its first record is incomplete.
             self._truncate(0)
-            self._append(_record({"identity": identity}, {}))
+            self._append(_encode_record({"identity": identity}, {}))
             system.sync_folder(self.path.parent)
             return
         about, _, at = first
         found = about.get("identity")
         if found != identity:
-            raise self._refuse(_difference(found or {}, identity))
+            raise self._journal_error(_describe_difference(found or {}, identity))
         while at < len(data):
             record = _record_at(data, at)
             if record is None:
@@ -181,7 +183,7 @@ class Journal:
             point, start, count = about["point"], about["first"], about["count"]
             if not isinstance(point, str):
                 raise ValueError(f"point={point!r}: must be text")
-            yield point, start, count, _columns(about, payload, count)
+            yield point, start, count, _decode_columns(about, payload, count)
             at = after
         self._truncate(at)
 
@@ -191,7 +193,7 @@ class Journal:
         A crash can damage only the last record, so such a file must have been altered.
         """
         if _MAGIC in bytes(data[at:]):
-            raise self._refuse("was altered: a chunk in the middle is damaged")
+            raise self._journal_error("was altered: a chunk in the middle is damaged")
 
     def _truncate(self, size: int) -> None:
         os.ftruncate(self._file, size)
@@ -214,14 +216,14 @@ class Journal:
 
     def append(self, point: str, first: int, count: int, columns: Columns) -> None:
         """Appends a finished batch of trials, and returns once it is synced to disk."""
-        self._append(_record({"point": point, "first": first, "count": count}, columns))
+        self._append(_encode_record({"point": point, "first": first, "count": count}, columns))
 
     def close(self) -> None:
         """Closes the file and releases its lock."""
         os.close(self._file)
 
 
-def _difference(found: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
+def _describe_difference(found: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
     for name in wanted:
         if found.get(name) != wanted[name]:
             return (

@@ -37,16 +37,20 @@ from electionlab.sweeps.estimates import Array, Estimate
 
 MONTH_MS = 30 * 24 * 3_600_000
 #: The longest silence, as a multiple of the time in which an isolated leader loses its role.
-_REACH = 1.4
+_MAX_SILENCE_FACTOR = 1.4
 #: The longest silence is divided into this many steps, more if the leader sends more messages.
 _MIN_STEPS, _MAX_STEPS = 16, 48
 #: This share of the trials ignores what was learned, so that no kind of silence is ruled out.
-_EXPLORING = 0.4
+_EXPLORING_SHARE = 0.4
 #: The first rounds only learn. Their weights vary too much to be worth keeping.
 _LEARNING_ROUNDS = 4
 #: Below this effective number of elections, the variance of the weights is itself too uncertain.
-_ENOUGH = 30
-_STALLS = {"disk": "write_delay_ms", "processing": "processing_ms", "timer": "timer_lateness_ms"}
+_MIN_EFFECTIVE_ELECTIONS = 30
+_STALL_SETTINGS = {
+    "disk": "write_delay_ms",
+    "processing": "processing_ms",
+    "timer": "timer_lateness_ms",
+}
 
 
 @explained
@@ -137,9 +141,9 @@ def estimate_rate(
 
     ``setup`` holds arguments of `Cluster`. A rate below ``negligible`` is not made more precise.
     """
-    faults = _checked(faults)
+    faults = _check_faults(faults)
     Cluster(protocol, **setup, actions=faults, initial_leader=leader, seed=0, record=False)
-    leaders = _leaders(protocol, setup) if leader is None else [leader]
+    leaders = _stable_leaders(protocol, setup) if leader is None else [leader]
     samplers = [_Sampler(protocol, setup, faults, node, warm_up_ms, seed) for node in leaders]
     # Each round adapts the silences to the elections seen so far. The weights are unbiased
     # in every round, so the later rounds can be pooled.
@@ -159,7 +163,7 @@ def estimate_rate(
         value = float(rates.mean())
         scaled = rates / value if value else rates
         error = float(scaled.std(ddof=1)) / math.sqrt(rates.size)
-        enough = _effective_size(scaled) >= _ENOUGH
+        enough = _effective_size(scaled) >= _MIN_EFFECTIVE_ELECTIONS
         precise = enough and error <= relative_error
         if precise or value < negligible or samplers[0].trials >= budget:
             break
@@ -169,7 +173,7 @@ def estimate_rate(
         warning = f"{leaderless:,} of {trials:,} trials had no leader to lose; raise warm_up_ms."
         return Estimate(value, value / spread, math.inf, trials, leaderless, warning=warning)
     span_ms = 2 * min(sampler.steps * sampler.step_ms for sampler in samplers)
-    if long := [fault for fault in faults if _outlasts(fault, span_ms)]:
+    if long := [fault for fault in faults if _outlasts_its_end(fault, span_ms)]:
         warning = (
             f"The rate is only a lower bound, because {long[0]!r} can last longer than the "
             f"{span_ms:.0f} ms that a trial follows it. To count its later elections too, sweep "
@@ -191,7 +195,7 @@ def estimate_rate(
     return Estimate(value, 0.0, high, trials, 0, warning=warning)
 
 
-def _checked(faults: Any) -> list[Action]:
+def _check_faults(faults: Any) -> list[Action]:
     """Returns the faults as a list, if they all recur forever and none is a crash."""
     many = isinstance(faults, Iterable) and not isinstance(faults, (Mapping, str))
     listed = list(faults) if many else [faults]
@@ -205,7 +209,7 @@ def _checked(faults: Any) -> list[Action]:
     return listed
 
 
-def _outlasts(fault: Action, span_ms: float) -> bool:
+def _outlasts_its_end(fault: Action, span_ms: float) -> bool:
     """Returns whether a fault can still cause elections when it has lasted for ``span_ms``."""
     plan = fault["plan"]
     # A paused node does nothing, so a long pause has the same effect as a short one.
@@ -221,7 +225,7 @@ def _effective_size(weights: Array) -> float:
     return float(weights.sum() ** 2 / (weights @ weights)) if weights.any() else 0.0
 
 
-def _leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
+def _stable_leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
     """Returns the nodes that stay leader on a perfect network, or one of them if all are alike."""
     network = setup.get("network")
     differ = (network and network.links) or setup.get("machines") or setup.get("options")
@@ -249,7 +253,7 @@ def _leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> lis
 
 
 @dataclasses.dataclass
-class _Group:
+class _SilenceGroup:
     """One kind of silence, which hits some of several similar units, such as a leader's links.
 
     Attributes:
@@ -278,7 +282,7 @@ def _silence(start: int, end: int = 0, share: float = 1, **more: Any) -> dict[st
     return {"start": start, "end": end, "share": share, **more}
 
 
-def _orders(network: Network) -> list[bool]:
+def _link_orderings(network: Network) -> list[bool]:
     """Lists True if one late message can silence some link, and False if it can take many."""
     default, orders = network.to_config(), set()
     for link in [default, *({**default, **each["link"]} for each in default["links"])]:
@@ -327,29 +331,31 @@ class _Sampler:
         self.protocol, self.leader = protocol, leader
         self.warm_up_ms: float = warm_up_ms
         self.trials = self.leaderless = 0
-        self._first = 10**10 * protocol.labels.index(leader)  # so that leaders share no trials
+        self._first_trial = 10**10 * protocol.labels.index(
+            leader
+        )  # so that leaders share no trials
         self.sources: list[dict[str, Any]] = []
-        self.groups: list[_Group] = []
-        cluster, lost_ms, replaced_ms = self._isolate(setup, warm_up_ms, seed)
+        self.groups: list[_SilenceGroup] = []
+        cluster, lost_ms, replaced_ms = self._isolate_leader(setup, warm_up_ms, seed)
         others = [node for node in cluster.labels if node != leader]
         if cluster.quorum_kind == "service":
             others = others[protocol.nodes - 1 :]  # The leader depends only on the services.
-        self.orders = _orders(setup.get("network") or Network())
+        self.orders = _link_orderings(setup.get("network") or Network())
         # A silence begins at the start of a step. So that it can begin with any heartbeat, a step
         # must be shorter than the time between two messages. Ordered links do not need this,
         # because their silences pick one message at random.
         sent = max(node["sent"] for node in cluster.metrics["messages"]["by_node"])
-        messages = sent / max(1, len(others)) / cluster.now * _REACH * lost_ms
+        messages = sent / max(1, len(others)) / cluster.now * _MAX_SILENCE_FACTOR * lost_ms
         most = _MIN_STEPS if all(self.orders) else _MAX_STEPS
         self.steps: int = min(max(math.ceil(1.3 * messages), _MIN_STEPS), most)
-        self.step_ms: float = _REACH * lost_ms / self.steps
+        self.step_ms: float = _MAX_SILENCE_FACTOR * lost_ms / self.steps
         # An election counts if it comes within this many steps before or after the silences end.
         self.before: int = self.steps // 2
         self.after: int = self.before
         machines = [setup.get("machine") or Machine(), *(setup.get("machines") or {}).values()]
         stalls = [
             kind
-            for kind, name in _STALLS.items()
+            for kind, name in _STALL_SETTINGS.items()
             if any(isinstance(getattr(each, name), (Delay, tuple, list)) for each in machines)
         ]
         if faults or stalls:
@@ -365,7 +371,7 @@ class _Sampler:
         total = sum(group.counts.sum() for group in self.groups)
         for group in self.groups:
             group.counts *= 0.85 / total  # The other trials force nothing.
-        self._initial = [(group.counts, group.shares) for group in self.groups]
+        self._initial_shares = [(group.counts, group.shares) for group in self.groups]
         #: The rate that one election in one trial without silences stands for, at most.
         self.heaviest = 0.0
         self._weights: Array = np.zeros(0)
@@ -376,7 +382,7 @@ class _Sampler:
         """The earliest end of the silences that leaves enough history to compute the weights."""
         return self.warm_up_ms + (self.before + self.after + self.steps + 1) * self.step_ms
 
-    def _isolate(
+    def _isolate_leader(
         self, setup: Mapping[str, Any], warm_up_ms: float, seed: int
     ) -> tuple[Cluster, float, float]:
         """Cuts the leader off a few times, to find the time scale of the protocol.
@@ -418,23 +424,25 @@ class _Sampler:
             )
         return cluster, float(np.quantile(lost, 0.7)), float(np.quantile(replaced, 0.7))
 
-    def _add(self, *sources: dict[str, Any]) -> list[int]:
+    def _add_sources(self, *sources: dict[str, Any]) -> list[int]:
         """Adds sources of delay, and returns their indices."""
         self.sources += sources
         return list(range(len(self.sources) - len(sources), len(self.sources)))
 
     def _add_links(self, others: Sequence[Label]) -> None:
         units = [
-            self._add(
+            self._add_sources(
                 {"kind": "link", "from": self.leader, "to": node},
                 {"kind": "link", "from": node, "to": self.leader},
             )
             for node in others
         ]
         for ordered in self.orders:
-            self.groups += [_Group(units, each) for each in _link_patterns(self.steps, ordered)]
+            self.groups += [
+                _SilenceGroup(units, each) for each in _link_patterns(self.steps, ordered)
+            ]
         # A short silence is enough if the follower has just drawn a very short timeout.
-        timers = [self._add({"kind": "timeout", "from": node}) for node in others]
+        timers = [self._add_sources({"kind": "timeout", "from": node}) for node in others]
         patterns = [
             [
                 _silence(n, share=0.7, once=True) if ordered else _silence(n),
@@ -445,7 +453,7 @@ class _Sampler:
             for levels in ([2, 6], [5, 14])
         ]
         pairs = [[there, *timer] for (there, _), timer in zip(units, timers, strict=True)]
-        self.groups.append(_Group(pairs, patterns))
+        self.groups.append(_SilenceGroup(pairs, patterns))
         self.groups[-1].counts[0] += 1.5  # Very short timeouts rarely come together.
 
     def _add_stalls(self, kinds: Sequence[str], others: Sequence[Label]) -> None:
@@ -456,8 +464,8 @@ class _Sampler:
         ]
         for kind in kinds:
             for nodes in ([self.leader], others):
-                units = [self._add({"kind": kind, "from": node}) for node in nodes]
-                self.groups.append(_Group(units, patterns))
+                units = [self._add_sources({"kind": kind, "from": node}) for node in nodes]
+                self.groups.append(_SilenceGroup(units, patterns))
 
     def _add_fault(self, fault: Action) -> bool:
         """Makes a fault a source of silences, unless the engine should simply run it."""
@@ -469,8 +477,8 @@ class _Sampler:
             gap_ms = gaps.spec["mean_ms"]
         elif (gap_ms := float(gaps.sample_ms(100_000).mean())) < self.first_end_ms / 2:
             return False
-        unit = self._add({"kind": "fault", "action": dict(fault), "gap_ms": gap_ms})
-        self.groups.append(_Group([unit], [[_silence(n)] for n in range(1, self.steps + 1)]))
+        unit = self._add_sources({"kind": "fault", "action": dict(fault), "gap_ms": gap_ms})
+        self.groups.append(_SilenceGroup([unit], [[_silence(n)] for n in range(1, self.steps + 1)]))
         return True
 
     def sample(self, size: int) -> Array:
@@ -513,7 +521,7 @@ class _Sampler:
             }
             return _core.sample_silences(name, protocol.nodes, options, self.config, request | own)
 
-        first, parts = self._first + self.trials, np.array_split(np.arange(size), 4)
+        first, parts = self._first_trial + self.trials, np.array_split(np.arange(size), 4)
         with system.thread_pool(system.usable_threads()) as pool:
             found = list(pool.map(run, range(4), parts))
         for runs, (weight, leaderless, chosen) in zip(parts, found, strict=True):
@@ -526,10 +534,10 @@ class _Sampler:
         self.heaviest = max(self.heaviest, scale / (unforced * (self.before + self.after)))
         self._weights = np.concatenate([self._weights, *weights])
         self._choices = np.concatenate([self._choices, *choices])
-        self._learn(self._weights, self._choices)
+        self._learn_shares(self._weights, self._choices)
         return scale * self._weights[-size:]
 
-    def _learn(self, weights: Array, choices: Array) -> None:
+    def _learn_shares(self, weights: Array, choices: Array) -> None:
         """Gives each choice the share that it has of the weighted elections (cross-entropy method).
 
         Each row of ``choices`` holds a trial, its group, and the pattern of one silenced unit.
@@ -538,7 +546,7 @@ class _Sampler:
             return
         # A few huge weights would teach us only their own accidents, so flatten them first.
         weights = weights / weights.max()
-        wanted = min(_ENOUGH, np.count_nonzero(weights) / 2)
+        wanted = min(_MIN_EFFECTIVE_ELECTIONS, np.count_nonzero(weights) / 2)
         while _effective_size(weights) < wanted:
             weights = weights**0.8
         weights /= weights.sum()
@@ -547,9 +555,10 @@ class _Sampler:
             silenced = np.bincount(runs, minlength=weights.size)
             counts = np.bincount(silenced, weights, len(group.units) + 1)[1:]
             shares = np.bincount(patterns, weights[runs], len(group.patterns))
-            initial_counts, initial_shares = self._initial[index]
-            group.counts = _EXPLORING * initial_counts + (1 - _EXPLORING) * counts
+            initial_counts, initial_shares = self._initial_shares[index]
+            group.counts = _EXPLORING_SHARE * initial_counts + (1 - _EXPLORING_SHARE) * counts
             if shares.any():
                 group.shares = (
-                    _EXPLORING * initial_shares + (1 - _EXPLORING) * shares / shares.sum()
+                    _EXPLORING_SHARE * initial_shares
+                    + (1 - _EXPLORING_SHARE) * shares / shares.sum()
                 )

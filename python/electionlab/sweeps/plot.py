@@ -43,7 +43,7 @@ _MAX_BOUND_TEXTS = 6
 # A heat map with more rows or columns than this has no lines between its cells.
 _MAX_RULED = 25
 _CLOSED_FORM = (0, (4, 2))
-_UNMEASURED = "some trials not measured"
+_UNMEASURED_NOTE = "some trials not measured"
 _WHITE = "#FFFFFF"
 
 Formula = str | Callable[[Mapping[str, Any]], float]
@@ -79,7 +79,7 @@ def plot_sweep_distributions(
         )
     words, unit = text.quantity(measure)
     swept, names = text.legend(result)
-    samples = [_sample(result, measure, k, name) for k, name in enumerate(names)]
+    samples = [_point_sample(result, measure, k, name) for k, name in enumerate(names)]
     return distributions.draw_samples(
         samples,
         ax,
@@ -92,9 +92,9 @@ def plot_sweep_distributions(
     )
 
 
-def _sample(result: Sweep, measure: str, point: int, name: str) -> Sample:
+def _point_sample(result: Sweep, measure: str, point: int, name: str) -> Sample:
     """Summarises a point's trials. The label counts those that have no exact value."""
-    values, censored = result._sample(measure, point)
+    values, censored = result._measured_values(measure, point)
     lines, bound = [], math.nan
     if valueless := np.count_nonzero(np.isnan(values)):
         lines.append(f"{valueless:,} without a value")
@@ -137,10 +137,10 @@ def plot_tail(
     distributions.set_tail_axis(ax, min([tail.value, *y]) / (30 if tail.at_most else 5))
     words, unit = text.quantity(tail.measure)
     charts.label_axes(ax, text.with_unit(words, unit), "probability of a longer time (1 - F)")
-    limit, found = charts.amount(tail.above_ms, unit), f"{'< ' * tail.at_most}{tail.value:.2g}"
+    limit, found = charts.amount(tail.above_ms, unit), f"{tail.sign}{tail.value:.2g}"
     definition = tail._point.definition
     name = charts.wrap_label(text.protocol_name(definition["protocol"]) if label is None else label)
-    doubt = ", unreliable" * (tail.warning is not None and not tail.at_most)
+    doubt = ", unreliable" if tail.warning is not None and not tail.at_most else ""
     distributions.describe_curves(
         ax,
         number,
@@ -164,12 +164,12 @@ def _estimates(
     """Estimates the statistic for each group of points, whose trials are pooled."""
     found = [result._estimate(measure, statistic, *group) for group in groups]
     by_point = {group[0]: one for group, one in zip(groups, found, strict=True)}
-    if warning := result._warning(measure, by_point):
+    if warning := result._summarise_warnings(measure, by_point):
         warnings.warn(warning, UsageWarning, stacklevel=user_stacklevel())
     # The sweep has already warned about unmeasured trials, but the figure's readers must know too.
-    measured = result._flagged["measured"]
+    measured = result._flag_counts["measured"]
     return [
-        dataclasses.replace(one, warning=one.warning or _UNMEASURED)
+        dataclasses.replace(one, warning=one.warning or _UNMEASURED_NOTE)
         if any(measured[k] < result.trials[k] for k in group)
         else one
         for group, one in zip(groups, found, strict=True)
@@ -190,10 +190,12 @@ def _is_doubtful(one: Estimate) -> bool:
     return _is_known(one) and not _is_open(one) and one.warning is not None
 
 
-def _doubts(found: Iterable[Estimate]) -> str:
+def _describe_doubts(found: Iterable[Estimate]) -> str:
     """Says in a few words why the doubtful estimates are marked."""
-    kinds = {one.warning == _UNMEASURED for one in found if _is_doubtful(one)}
-    return " or ".join(_UNMEASURED if kind else "unreliable interval" for kind in sorted(kinds))
+    kinds = {one.warning == _UNMEASURED_NOTE for one in found if _is_doubtful(one)}
+    return " or ".join(
+        _UNMEASURED_NOTE if kind else "unreliable interval" for kind in sorted(kinds)
+    )
 
 
 def _headline(what: str, unit: str, found: Sequence[Estimate]) -> str:
@@ -211,7 +213,8 @@ def _headline(what: str, unit: str, found: Sequence[Estimate]) -> str:
             remarks.append("all intervals overlap")
     if 0 < (empty := len(found) - len(known) - len(bounds)) < len(found):
         remarks.append(f"no data for {counted(empty, 'point')}")
-    return title + f"{' ' if bounds else chr(10)}({'; '.join(remarks)})" * bool(remarks)
+    separator = " " if bounds else "\n"
+    return f"{title}{separator}({'; '.join(remarks)})" if remarks else title
 
 
 def _clear_minimum(curve: Sequence[Estimate]) -> int | None:
@@ -232,7 +235,7 @@ def _is_numeric(values: Iterable[Any]) -> bool:
     return all(isinstance(v, kinds) and not isinstance(v, bool) for v in values)
 
 
-def _values(result: Sweep, name: str) -> dict[str, Any]:
+def _distinct_values(result: Sweep, name: str) -> dict[str, Any]:
     """Returns the distinct values of a parameter by their keys. Numbers are sorted."""
     values = {text.key(point.values[name]): point.values[name] for point in result.points}
     if _is_numeric(values.values()):
@@ -289,7 +292,7 @@ def plot_sweep_lines(
     _check_names(result, x=x, **{f"pool[{k}]": name for k, name in enumerate(pool)})
     charts.check_scales(xscale=xscale, yscale=yscale)
     expected = None if formula is None else _formula_of(formula)
-    values = _values(result, x)
+    values = _distinct_values(result, x)
     numeric = _is_numeric(values.values())
     if xscale == "log" and not numeric:
         raise ValueError(f"xscale='log': needs numbers, but {x} has other values")
@@ -387,11 +390,11 @@ def _set_swept_axis(ax: Axes, values: Sequence[Any], scale: Scale | None) -> Non
         charts.set_log_scale(ax, "x", places)
     elif (places == np.rint(places)).all():
         ax.locator_params(axis="x", integer=True, min_n_ticks=1)
-    ax.update_datalim([(at, 1.0) for at in _spread(places)], updatey=False)
+    ax.update_datalim([(at, 1.0) for at in _axis_span(places)], updatey=False)
     ax.margins(x=0.08)
 
 
-def _spread(values: Any) -> Any:
+def _axis_span(values: Any) -> Any:
     """Returns values that an axis must span. A single value gets some room on both sides."""
     return values if len(set(values)) != 1 else [values[0] / 1.1, values[0] * 1.1]
 
@@ -399,7 +402,7 @@ def _spread(values: Any) -> Any:
 def _set_height(ax: Axes, found: Sequence[Estimate], *, logarithmic: bool) -> None:
     """Leaves room for the arrows and their texts, which need 0.4 inches above the estimates."""
     heights = [one.value for one in found if math.isfinite(one.value)]
-    ax.update_datalim([(1.0, height) for height in _spread(heights)], updatex=False)
+    ax.update_datalim([(1.0, height) for height in _axis_span(heights)], updatex=False)
     ax.autoscale_view()
     there = ax.yaxis.get_transform()
     low, high = there.transform(np.array(ax.get_ylim()))
@@ -466,7 +469,7 @@ def _mark_entries(found: Sequence[Estimate]) -> list[tuple[Artist, str]]:
     kinds: list[tuple[int, str, dict[str, Any]]] = [
         (sum(one.at_least for one in found), "lower bound", charts.arrow("up", centred=True)),
         (sum(map(_is_open, found)), "open interval", {"linestyle": ":", "marker": "4"}),
-        (sum(map(_is_doubtful, found)), _doubts(found), {"marker": "o", "mfc": _WHITE}),
+        (sum(map(_is_doubtful, found)), _describe_doubts(found), {"marker": "o", "mfc": _WHITE}),
         (sum(math.isnan(one.value) for one in found), "no data", {"marker": "x"}),
     ]
     entries: list[tuple[Artist, str]] = []
@@ -521,7 +524,7 @@ def plot_sweep_heatmap(
     charts.check_scales(colorscale=colorscale)
     if x == y:
         raise ValueError(f"y={y!r}: must differ from x")
-    columns, rows = _values(result, x), _values(result, y)
+    columns, rows = _distinct_values(result, x), _distinct_values(result, y)
     column_of, row_of = ({key: k for k, key in enumerate(keys)} for keys in (columns, rows))
     places: dict[tuple[int, int], list[int]] = {}
     for number, point in enumerate(result.points):
@@ -541,7 +544,7 @@ def plot_sweep_heatmap(
 
     inches = np.clip([1.1 * len(columns), 0.62 * len(rows)], [6.0, 3.0], [10.0, 5.0])
     ax = style.axes_or_new(ax, *inches)
-    norm = _norm(found, colorscale)
+    norm = _colour_scale(found, colorscale)
     image = ax.imshow(
         values,
         origin="lower",
@@ -576,7 +579,7 @@ def plot_sweep_heatmap(
     return ax
 
 
-def _norm(found: Sequence[Estimate], scale: Scale | None) -> Normalize:
+def _colour_scale(found: Sequence[Estimate], scale: Scale | None) -> Normalize:
     """Returns the colour scale for the known estimates."""
     known = [one for one in found if _is_known(one)]
     if not known:
@@ -603,7 +606,7 @@ def _cell_text(one: Estimate, *, interval: bool) -> str:
         return f"> {style.digits(one.value)}"
     opening = f"[{style.digits(one.low)}" if math.isfinite(one.low) else "(-∞"
     closing = f"{style.digits(one.high)}]" if math.isfinite(one.high) else "∞)"
-    return style.digits(one.value) + f"\n{opening}, {closing}" * interval
+    return style.digits(one.value) + (f"\n{opening}, {closing}" if interval else "")
 
 
 def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
@@ -649,7 +652,7 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
     across = min(5.0, width / 3, height / 3)
     for has, marker, gid, note in (
         (_is_open, "^", "open-end", "△ open interval"),
-        (_is_doubtful, "o", "doubtful", f"○ {_doubts(cells.values())}"),
+        (_is_doubtful, "o", "doubtful", f"○ {_describe_doubts(cells.values())}"),
     ):
         if marked := {where: one for where, one in cells.items() if has(one)}:
             corners = np.array(list(marked))[:, ::-1] + 0.5 - across / np.array([width, height])

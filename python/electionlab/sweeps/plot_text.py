@@ -67,7 +67,7 @@ def axis(result: Sweep, name: str) -> str:
     ]
     if unit or len(line) < 2 or any(type(p.values[name]) not in (int, float) for p in line):
         return with_unit(words, unit)
-    times = [_times(point.definition) for point in line]
+    times = [_time_settings(point.definition) for point in line]
     for place in times[0]:
         offsets = [
             t.get(place, math.nan) - p.values[name] for t, p in zip(times, line, strict=True)
@@ -78,10 +78,10 @@ def axis(result: Sweep, name: str) -> str:
     return words
 
 
-def _times(definition: Mapping[str, Any]) -> dict[tuple[str, int], float]:
+def _time_settings(definition: Mapping[str, Any]) -> dict[tuple[str, int], float]:
     """Returns the times among a point's options and network settings, with both ends of ranges."""
     settings = {
-        **_defaults(PROTOCOLS.get(definition["protocol"])),
+        **_default_options(PROTOCOLS.get(definition["protocol"])),
         **definition["options"],
         **definition["config"]["network"],
     }
@@ -107,15 +107,15 @@ def key(value: Any) -> str:
     return repr(plain_value(value))
 
 
-def _defaults(protocol: Protocol | type[Protocol] | None) -> dict[str, Any]:
+def _default_options(protocol: Protocol | type[Protocol] | None) -> dict[str, Any]:
     options = protocol.about["options"] if protocol is not None else ()
     return {option["name"]: option["default"] for option in options}
 
 
-def _parts(value: Any) -> tuple[str, Mapping[str, Any]]:
+def _kind_and_settings(value: Any) -> tuple[str, Mapping[str, Any]]:
     """Splits an object such as a protocol into the name of its kind and its settings."""
     if isinstance(value, Protocol):
-        defaults = _defaults(value)
+        defaults = _default_options(value)
         given = {name: one for name, one in value.options.items() if one != defaults[name]}
         return type(value).__name__, {"nodes": value.nodes, **given}
     if dataclasses.is_dataclass(value) and not isinstance(value, (Delay, type)):
@@ -127,12 +127,14 @@ def _parts(value: Any) -> tuple[str, Mapping[str, Any]]:
     return "", value if isinstance(value, Mapping) and "kind" not in value else {}
 
 
-def _value(value: Any) -> str:
+def _format_value(value: Any) -> str:
     """Formats a number, a range or a distribution, such as "exponential (mean 20 ms)"."""
     spec = value.spec if isinstance(value, Delay) else value
     if isinstance(spec, Mapping) and "kind" in spec:
         numbers = {n: v for n, v in spec.items() if isinstance(v, (int, float)) and v}
-        given = ", ".join(_setting(name, _value(number)) for name, number in numbers.items())
+        given = ", ".join(
+            _describe_setting(name, _format_value(number)) for name, number in numbers.items()
+        )
         return with_unit(str(spec["kind"]), given)
     if isinstance(value, float):
         return f"{value:.4g}" if value % 1 and abs(value) < 1000 else f"{value:.0f}"
@@ -141,21 +143,21 @@ def _value(value: Any) -> str:
 
 def names(values: Sequence[Any]) -> list[str]:
     """Names the values of one parameter. An object is named by what sets it apart."""
-    parts = [_parts(value) for value in values]
+    parts = [_kind_and_settings(value) for value in values]
     found = []
     for value, (kind, own) in zip(values, parts, strict=True):
         differing = [
-            _setting(str(name), _value(one))
+            _describe_setting(str(name), _format_value(one))
             for name, one in own.items()
             if any(name not in other or key(other[name]) != key(one) for _, other in parts)
         ]
-        plain = "default" if isinstance(value, (Link, Machine)) else _value(value)
+        plain = "default" if isinstance(value, (Link, Machine)) else _format_value(value)
         found.append(", ".join(filter(None, [kind, *differing])) or plain)
     distinct = len(set(found)) == len({key(value) for value in values})
     return found if distinct else [str(shown(value)) for value in values]
 
 
-def _setting(name: str, value: Any) -> str:
+def _describe_setting(name: str, value: Any) -> str:
     """Describes one setting, such as "5 nodes" or "one-way delay 20 ms"."""
     words, unit = parameter(name)
     if name in ("protocol", "network", "machine", "experiment"):
@@ -167,7 +169,7 @@ def _setting(name: str, value: Any) -> str:
     return f"{words} {value} {unit if str(value)[-1:].isdigit() else ''}".strip()
 
 
-def _named(result: Sweep) -> dict[str, list[str]]:
+def _value_names(result: Sweep) -> dict[str, list[str]]:
     """Names each parameter's value at each point."""
     columns = {}
     for name in result.parameters:
@@ -180,16 +182,20 @@ def _named(result: Sweep) -> dict[str, list[str]]:
 
 def point_names(result: Sweep, without: Collection[str] = ()) -> list[str]:
     """Names each point by the parameters that vary, except for those in ``without``."""
-    columns = {n: c for n, c in _named(result).items() if n not in without and len(set(c)) > 1}
+    columns = {
+        n: c for n, c in _value_names(result).items() if n not in without and len(set(c)) > 1
+    }
     return [
-        ", ".join(_setting(name, column[k]) for name, column in columns.items())
+        ", ".join(_describe_setting(name, column[k]) for name, column in columns.items())
         for k in range(len(result.points))
     ]
 
 
 def legend(result: Sweep) -> tuple[str | None, list[str]]:
     """Returns a legend's title and its name for each point. A lone parameter becomes the title."""
-    varying = {name: column for name, column in _named(result).items() if len(set(column)) > 1}
+    varying = {
+        name: column for name, column in _value_names(result).items() if len(set(column)) > 1
+    }
     if len(varying) != 1:
         return None, point_names(result)
     ((name, column),) = varying.items()
@@ -224,18 +230,23 @@ def setup(definitions: Sequence[Mapping[str, Any]], experiment: str) -> str:
 
 def delay(network: Mapping[str, Any]) -> str:
     """Describes the delay of a network, which is given as by `Network.to_config`."""
-    return _setting("one_way_delay_ms", _value(network.get("one_way_delay_ms", 0)))
+    return _describe_setting("one_way_delay_ms", _format_value(network.get("one_way_delay_ms", 0)))
 
 
 def caption(result: Sweep) -> str:
     """Describes a sweep in one line: its setup, its number of trials and its seed."""
-    measured = result._flagged["measured"]
+    measured = result._flag_counts["measured"]
     least, most = min(measured), max(measured)
     trials = f"{least:,}" if least == most else f"{least:,} to {most:,}"
-    trials += " measured" * (sum(measured) < sum(result.trials))
-    trials += " trial" + "s" * (most != 1) + " each" * (len(result.points) > 1)
+    if sum(measured) < sum(result.trials):
+        trials += " measured"
+    trials += " trial" if most == 1 else " trials"
+    if len(result.points) > 1:
+        trials += " each"
     about = setup([point.definition for point in result.points], result.experiment)
-    for name, column in _named(result).items():
+    for name, column in _value_names(result).items():
         if len(set(column)) == 1 and name not in _IN_SETUP:
-            about += f", {_setting(name, column[0])}"
-    return f"{about}; {trials}, seed {result.seed}" + ", interrupted" * result.interrupted
+            about += f", {_describe_setting(name, column[0])}"
+    return f"{about}; {trials}, seed {result.seed}" + (
+        ", interrupted" if result.interrupted else ""
+    )

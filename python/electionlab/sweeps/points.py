@@ -209,7 +209,7 @@ class Base:
     machines: Any = None
 
 
-_SETTINGS = tuple(field.name for field in dataclasses.fields(Base))
+_BASE_SETTINGS = tuple(field.name for field in dataclasses.fields(Base))
 _PREFIXES = ("network", "machine", "experiment", "config", "options")
 
 
@@ -217,7 +217,7 @@ def _is_function(setting: Any) -> bool:
     return callable(setting) and not isinstance(setting, (Protocol, UserProtocol))
 
 
-def _arguments(
+def _function_arguments(
     functions: Mapping[str, Callable[..., Any]], values: Mapping[str, Any]
 ) -> dict[str, dict[str, Any]]:
     """Returns the swept values that each function takes, by the name of its setting.
@@ -242,21 +242,23 @@ def _arguments(
                     f"{setting}: its function takes {name!r}, which is not swept and has no "
                     f"default; {meant(name, values, 'the swept names are:')}"
                 )
-    asked = {"nodes", *_SETTINGS}.union(*found.values())
+    asked = {"nodes", *_BASE_SETTINGS}.union(*found.values())
     for setting in open_ended:
         found[setting] |= {n: v for n, v in values.items() if n not in asked and "." not in n}
     return found
 
 
-def _settings(base: Base, values: Mapping[str, Any]) -> tuple[Base, dict[str, dict[str, Any]]]:
+def _point_settings(
+    base: Base, values: Mapping[str, Any]
+) -> tuple[Base, dict[str, dict[str, Any]]]:
     """Returns the settings of one point, and the swept values that each function has taken."""
-    settings = {name: getattr(base, name) for name in _SETTINGS}
+    settings = {name: getattr(base, name) for name in _BASE_SETTINGS}
     for name in values.keys() & settings.keys():
         given = settings[name]
         if not (_is_function(given) and name in inspect.signature(given).parameters):
             settings[name] = values[name]
     functions = {name: given for name, given in settings.items() if _is_function(given)}
-    taken = _arguments(functions, values)
+    taken = _function_arguments(functions, values)
     for name, function in functions.items():
         settings[name] = function(**taken[name])
         if settings[name] is None:
@@ -273,7 +275,7 @@ def _settings(base: Base, values: Mapping[str, Any]) -> tuple[Base, dict[str, di
     return Base(**settings), taken
 
 
-def _renamed(error: ValueError, prefix: str) -> ValueError:
+def _prefixed_error(error: ValueError, prefix: str) -> ValueError:
     return ValueError(f"{prefix}{error}")
 
 
@@ -286,7 +288,7 @@ def _protocol_named(name: str, start: Any, nodes: Any) -> Protocol:
     return make_protocol(name, start.nodes_as_given if nodes is None else nodes)
 
 
-def _protocol(
+def _swept_protocol(
     given: Any, values: Mapping[str, Any], taken: Mapping[str, Mapping[str, Any]]
 ) -> Protocol | UserProtocol:
     """Applies the swept size and options to a protocol, unless its own function has taken them.
@@ -312,19 +314,19 @@ def _protocol(
             if name not in taken.get("protocol", ()):
                 changes[name] = value
         elif name not in used:
-            raise _unused(name, known)
+            raise _unused_parameter_error(name, known)
     changed: Protocol | UserProtocol = given.replace(**changes) if changes else given
     return changed
 
 
-def _unused(name: str, options: Sequence[str]) -> ValueError:
+def _unused_parameter_error(name: str, options: Sequence[str]) -> ValueError:
     for prefix, settings in (("network", Network), ("machine", Machine)):
         if name in (field.name for field in dataclasses.fields(settings)):
             return ValueError(f"{name}: belongs to the {prefix}, so write '{prefix}.{name}'")
     return ValueError(
         f"{name}: {meant(name, options, 'must be an option, one of')}; or nodes, network.NAME, "
         "machine.NAME, experiment.NAME, options.NODE.NAME, config.NAME, or one of "
-        f"{', '.join(_SETTINGS)}; or a parameter of a function that you pass as one of these"
+        f"{', '.join(_BASE_SETTINGS)}; or a parameter of a function that you pass as one of these"
     )
 
 
@@ -336,7 +338,7 @@ def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
     try:
         return dataclasses.replace(value, **changes)
     except ValueError as error:
-        raise _renamed(error, f"{name}.") from None
+        raise _prefixed_error(error, f"{name}.") from None
 
 
 def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> OptionsByNode:
@@ -354,7 +356,7 @@ def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> 
     return by_node
 
 
-def _actions(faults: Any) -> list[Any]:
+def _action_list(faults: Any) -> list[Any]:
     """Returns the fault actions as a list."""
     if isinstance(faults, Mapping):
         faults = [faults]
@@ -375,7 +377,7 @@ class _Setup:
     experiment_is_default: bool
 
 
-def _setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
+def _point_setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
     """Applies one combination of swept values to the base settings."""
     values = {n: v.value if isinstance(v, NamedValue) else v for n, v in swept.items()}
     under: dict[str, dict[str, Any]] = {prefix: {} for prefix in _PREFIXES}
@@ -384,29 +386,29 @@ def _setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
         prefix, _, rest = name.partition(".")
         if prefix in under and rest:
             under[prefix][rest] = value
-        elif name not in _SETTINGS:
+        elif name not in _BASE_SETTINGS:
             plain_names[name] = value
     for name in under["config"]:
         if name not in CONFIG:
             raise ValueError(f"config.{name}: {meant(name, CONFIG)}")
-    own, taken = _settings(base, values)
+    own, taken = _point_settings(base, values)
     given = own.protocol
     if isinstance(given, str) and "protocol" in values:
         given = _protocol_named(given, base.protocol, values.get("nodes"))
-    protocol = _protocol(given, plain_names, taken)
+    protocol = _swept_protocol(given, plain_names, taken)
     experiment = own.experiment or default_experiment(protocol)
     if under["experiment"]:
         try:
             experiment = experiment.replaced(**under["experiment"])
         except ValueError as error:
-            raise _renamed(error, "experiment.") from None
+            raise _prefixed_error(error, "experiment.") from None
     config = make_config(
         network=_with_fields("network", own.network or Network(), under["network"]),
         machine=_with_fields("machine", own.machine or Machine(), under["machine"]),
         machines=own.machines,
         options=_node_options(own.options, under["options"]),
         initial_leader=experiment.initial_leader(protocol),
-        actions=_actions(own.faults),
+        actions=_action_list(own.faults),
         seed=0,
         **under["config"],
     )
@@ -416,7 +418,7 @@ def _setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
     return _Setup(protocol, experiment, config, own.experiment is None)
 
 
-def _work(setup: _Setup) -> Work:
+def _point_work(setup: _Setup) -> Work:
     """Returns the arguments for running the trials of a point, and checks them."""
     protocol, experiment = setup.protocol, setup.experiment
     work = Work(
@@ -439,7 +441,7 @@ def _work(setup: _Setup) -> Work:
     return work
 
 
-def _definition(protocol: Protocol | UserProtocol, work: Work) -> dict[str, Any]:
+def _point_definition(protocol: Protocol | UserProtocol, work: Work) -> dict[str, Any]:
     """Describes a point as plain data. It names the user's code, but does not contain it."""
     definition: dict[str, Any] = {
         "protocol": protocol.name,
@@ -465,7 +467,7 @@ def _definition(protocol: Protocol | UserProtocol, work: Work) -> dict[str, Any]
     return dict(canonical(definition))
 
 
-def _code(protocol: Protocol | UserProtocol, work: Work, known: dict[int, str]) -> str:
+def _user_code_hash(protocol: Protocol | UserProtocol, work: Work, known: dict[int, str]) -> str:
     """Returns a hash of the user's code that the trials run, or "" if they run none.
 
     ``known`` holds the hashes of earlier points, by the id of the function, class or policy.
@@ -530,9 +532,9 @@ def make_points(
     by_default: dict[str, str] = {}
     for number, values in enumerate(combinations):
         try:
-            setup = _setup(base, values)
-            work = _work(setup)
-            definition = _definition(setup.protocol, work)
+            setup = _point_setup(base, values)
+            work = _point_work(setup)
+            definition = _point_definition(setup.protocol, work)
             text = canonical_json(definition)
         except ValueError as error:
             which = ", ".join(f"{k}={v!r}" for k, v in values.items())
@@ -543,7 +545,7 @@ def make_points(
                 raise no_such("measures", name, offered)
         if setup.experiment_is_default:
             by_default.setdefault(setup.experiment.kind, setup.protocol.name)
-        code = _code(setup.protocol, work, known_code)
+        code = _user_code_hash(setup.protocol, work, known_code)
         digits = hashlib.sha256((text + code).encode()).hexdigest()[:32]
         if digits in numbers:
             raise ValueError(

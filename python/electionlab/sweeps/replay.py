@@ -46,7 +46,7 @@ def start_trial(point: Point, trial: int, *, record: bool = True) -> StartedTria
     if form["from"] < 0:
         return StartedTrial(cluster, True, actions)
     start = [index for _, index in due].index(form["from"])
-    _apply(cluster, actions[:start])
+    _apply_actions(cluster, actions[:start])
     cluster.run(actions[start][0], max_events=NO_LIMIT)
     lost_before = len(cluster.failovers)
     cluster.act(actions[start][1])
@@ -73,7 +73,7 @@ def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
     if started.measured:
         form = _with_moments(work.experiment, cluster)
         end_ms = cluster.now + form["horizon_ms"]
-        _apply(cluster, started.later)
+        _apply_actions(cluster, started.later)
         # The engine's own run has told at which event the trial's goal is reached.
         reached = form["until"] != "horizon" and not row["censored"]
         events = int(row["event_count"]) - cluster.event_count if reached else NO_LIMIT
@@ -81,7 +81,7 @@ def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
     return cluster, row
 
 
-def _apply(cluster: Cluster, actions: Sequence[tuple[float, dict[str, Any]]]) -> None:
+def _apply_actions(cluster: Cluster, actions: Sequence[tuple[float, dict[str, Any]]]) -> None:
     for at_ms, action in actions:
         cluster.run(at_ms, max_events=NO_LIMIT)
         cluster.act(action)

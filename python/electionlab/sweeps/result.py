@@ -51,13 +51,13 @@ if TYPE_CHECKING:
 Array = npt.NDArray[Any]
 Columns = dict[str, Array]
 
-_FORMAT = 1
-_METADATA = b"electionlab.sweep"
+_FORMAT_VERSION = 1
+_METADATA_KEY = b"electionlab.sweep"
 #: `to_parquet` converts and writes this many trials at a time.
 _ROW_GROUP = 1 << 17
 
 
-def _joined(parts: Sequence[Array], kind: Any = None) -> Array:
+def _concatenate_read_only(parts: Sequence[Array], kind: Any = None) -> Array:
     """Concatenates arrays into a read-only array. A single read-only array is not copied."""
     if len(parts) == 1 and not parts[0].flags.writeable:
         return parts[0]
@@ -145,22 +145,22 @@ class Sweep:
         return tuple(sum(len(t["measured"]) for _, t in each) for each in self._chunks)
 
     @functools.cached_property
-    def _starts(self) -> list[int]:
+    def _point_starts(self) -> list[int]:
         """Where each point's trials start in a column, followed by the length of a column."""
         return list(itertools.accumulate(self.trials, initial=0))
 
     @functools.cached_property
-    def _flagged(self) -> dict[str, list[int]]:
+    def _flag_counts(self) -> dict[str, list[int]]:
         """How many trials of each point have the flags "measured" and "censored"."""
         return {
             flag: [sum(int(np.count_nonzero(t[flag])) for _, t in each) for each in self._chunks]
             for flag in ("measured", "censored")
         }
 
-    def _incomplete(self) -> str:
+    def _incomplete_text(self) -> str:
         """Counts the censored and unmeasured trials, as in " (3 censored)", or returns ""."""
         counts = {
-            "censored": sum(self._flagged["censored"]),
+            "censored": sum(self._flag_counts["censored"]),
             "not measured": sum(self.unmeasured),
         }
         said = ", ".join(f"{count:,} {what}" for what, count in counts.items() if count)
@@ -169,7 +169,7 @@ class Sweep:
     @property
     def unmeasured(self) -> tuple[int, ...]:
         """The number of trials of each point that measured nothing, as they lost no leader."""
-        return tuple(np.subtract(self.trials, self._flagged["measured"]).tolist())
+        return tuple(np.subtract(self.trials, self._flag_counts["measured"]).tolist())
 
     @property
     def experiment(self) -> str:
@@ -192,7 +192,7 @@ class Sweep:
         count = counted(len(self.points), "point")
         over = f" over {', '.join(self.parameters)}" if self.parameters else ""
         ended = "; interrupted" if self.interrupted else ""
-        trials = f"{sum(self.trials):,} trials{self._incomplete()}"
+        trials = f"{sum(self.trials):,} trials{self._incomplete_text()}"
         return f"Sweep({self.experiment}; {count}{over}; {trials}; seed={self.seed}{ended})"
 
     def _attribute_hints(self) -> dict[str, str]:
@@ -200,7 +200,7 @@ class Sweep:
 
     @or_plain_text
     def _repr_html_(self) -> str:
-        frame, warning = self._summary(every=False, as_text=True)
+        frame, warning = self._point_table(every=False, as_text=True)
         table = frame.to_html(index=False, float_format=lambda v: f"{v:,.4g}")
         note = f"<p>{html.escape(warning)}</p>" if warning else ""
         return f"<b>{html.escape(repr(self))}</b>{table}{note}"
@@ -296,25 +296,25 @@ class Sweep:
 
     def _column(self, name: str, point: int | None, *, measured: bool) -> Array:
         if name not in self._cache:
-            self._cache[name] = self._join(name)
-        values, counts = self._cache[name], self._flagged["measured"]
+            self._cache[name] = self._join_chunks(name)
+        values, counts = self._cache[name], self._flag_counts["measured"]
         if point is not None:
-            values = values[self._starts[point] : self._starts[point + 1]]
+            values = values[self._point_starts[point] : self._point_starts[point + 1]]
         if measured and values.size != (sum(counts) if point is None else counts[point]):
             values = values[self._column("measured", point, measured=False) == 1]
         return values
 
-    def _join(self, name: str) -> Array:
+    def _join_chunks(self, name: str) -> Array:
         if name == "point":
-            return _joined([np.repeat(np.arange(len(self.points)), self.trials)])
+            return _concatenate_read_only([np.repeat(np.arange(len(self.points)), self.trials)])
         if name == "trial":
             parts = [
                 np.arange(first, first + len(table["measured"]), dtype=np.int64)
                 for each in self._chunks
                 for first, table in each
             ]
-            return _joined(parts, np.int64)
-        joined = _joined([table[name] for each in self._chunks for _, table in each])
+            return _concatenate_read_only(parts, np.int64)
+        joined = _concatenate_read_only([table[name] for each in self._chunks for _, table in each])
         at = 0
         # `joined` now holds a copy of every batch's values. Replace the batches' own arrays with
         # NumPy views into `joined`, so that the values are not stored twice.
@@ -328,7 +328,7 @@ class Sweep:
     @property
     def digest(self) -> str:
         """A hash of all settings and trials as 64 hex digits. Equal results have equal digests."""
-        found = hashlib.sha256(canonical_json([self._about(), self.measures]).encode())
+        found = hashlib.sha256(canonical_json([self._metadata(), self.measures]).encode())
         for name in ("point", "trial", *self.measures):
             column = self.column(name)
             found.update(column.astype(column.dtype.newbyteorder("<"), copy=False).tobytes())
@@ -432,22 +432,22 @@ class Sweep:
         self.column(measure)
         point = self._one_point(point)
         figure = self._estimate(measure, statistic, point)
-        if warning := self._warning(measure, {point: figure}):
+        if warning := self._summarise_warnings(measure, {point: figure}):
             warn_direct_caller(warning)
         return figure
 
-    def _sample(self, measure: str, point: int) -> tuple[Array, Array | None]:
+    def _measured_values(self, measure: str, point: int) -> tuple[Array, Array | None]:
         """Returns a point's measured values, and a mask of those that are only lower bounds."""
         values = self._column(measure, point, measured=measure != "measured")
         flagged = None
-        if self._flagged["censored"][point]:
+        if self._flag_counts["censored"][point]:
             flagged = self._column("censored", point, measured=True) == 1
         experiment = self.points[point].definition.get("experiment", {})
         return lower_bounds(measure, values, flagged, experiment)
 
     def _estimate(self, measure: str, statistic: Statistic, *points: int) -> Estimate:
         """Estimates a statistic from the pooled trials of some points, and issues no warning."""
-        samples = [self._sample(measure, point) for point in points]
+        samples = [self._measured_values(measure, point) for point in points]
         values, censored = samples[0]
         if len(samples) > 1:
             values = np.concatenate([part for part, _ in samples])
@@ -460,7 +460,7 @@ class Sweep:
             return with_warning(figure, needs)
         return figure
 
-    def _warning(self, measure: str, found: Mapping[int, Estimate]) -> str | None:
+    def _summarise_warnings(self, measure: str, found: Mapping[int, Estimate]) -> str | None:
         """Summarises the warnings of estimates, which are given by the index of their point."""
         # Quote a censored estimate if there is one, because that is the most serious reason.
         order = sorted(found, key=lambda point: not found[point].at_least)
@@ -470,9 +470,9 @@ class Sweep:
             if found[point].at_least and isinstance(timeout, (int, float)):
                 hint = "A single number is a fixed timeout; sweep ranges as [(150, 300), ...]"
                 reasons[point] = f"{reasons[point]}. {hint}"
-        return self._summarised(measure, reasons)
+        return self._quote_first_reason(measure, reasons)
 
-    def _summarised(self, measure: str, reasons: Mapping[int, str | None]) -> str | None:
+    def _quote_first_reason(self, measure: str, reasons: Mapping[int, str | None]) -> str | None:
         """Quotes the first point's reason for a warning, and counts the points that have one."""
         warned = [point for point, reason in reasons.items() if reason]
         if not warned:
@@ -524,7 +524,10 @@ class Sweep:
         if self.common_random_numbers:
             i, j = [self._column("trial", k, measured=measure != "measured") for k in points]
             _, *shared = np.intersect1d(i, j, assume_unique=True, return_indices=True)
-            x, y = (self._sample(measure, k)[0][at] for k, at in zip(points, shared, strict=True))
+            x, y = (
+                self._measured_values(measure, k)[0][at]
+                for k, at in zip(points, shared, strict=True)
+            )
             together = correlation(x, y, (first, second), statistic)
             if statistic == "mean" and x.size and np.array_equal(x, y):
                 share = 100 * unseen_share(x.size)
@@ -581,14 +584,14 @@ class Sweep:
         self.column(measure)
         unit = split_unit(measure)[1] if threshold_of(statistic) is None else ""
         found = [self._estimate(measure, statistic, k) for k in range(len(self.points))]
-        if warning := self._warning(measure, dict(enumerate(found))):
+        if warning := self._summarise_warnings(measure, dict(enumerate(found))):
             warn_direct_caller(warning)
         names = {f"{field}{unit}": field for field in ("value", "low", "high")}
         names |= {"trials": "trials", "censored": "censored"}
         if any(figure.at_least for figure in found):
             names["at_least"] = "at_least"
         columns = {name: [getattr(one, field) for one in found] for name, field in names.items()}
-        return pd.concat([self._swept(), pd.DataFrame(columns)], axis=1)
+        return pd.concat([self._swept_frame(), pd.DataFrame(columns)], axis=1)
 
     def ecdf(self, measure: str, *, point: int | None = None) -> tuple[Array, Array]:
         """Returns a measure's empirical distribution function for one parameter combination.
@@ -599,7 +602,7 @@ class Sweep:
         """
         point = self._one_point(point)
         self.column(measure)
-        values, censored = self._sample(measure, point)
+        values, censored = self._measured_values(measure, point)
         x = (values if censored is None else values[~censored]).astype(np.float64)
         x.sort()
         x = x[: np.searchsorted(x, np.nan)]
@@ -608,7 +611,7 @@ class Sweep:
 
     # --- tables -----------------------------------------------------------------------------------
 
-    def _swept(self) -> pd.DataFrame:
+    def _swept_frame(self) -> pd.DataFrame:
         """Returns a table with one row for each combination of swept parameter values."""
         require("pandas")
         import pandas as pd
@@ -648,13 +651,15 @@ class Sweep:
             raise ValueError(f"per={per!r}: must be 'point', 'all' or 'trial'")
         if per == "trial":
             names = ("point", "trial", *self.measures)
-            return self._trial_frame(self._coded(), {name: self.column(name) for name in names})
-        frame, warning = self._summary(every=per == "all")
+            return self._trial_frame(
+                self._swept_columns(), {name: self.column(name) for name in names}
+            )
+        frame, warning = self._point_table(every=per == "all")
         if warning:
             warn_direct_caller(warning)
         return frame
 
-    def _coded(self) -> dict[str, Any]:
+    def _swept_columns(self) -> dict[str, Any]:
         """Returns each swept parameter's value at each point, as numbers or as categories."""
         require("pandas")
         import pandas as pd
@@ -663,7 +668,7 @@ class Sweep:
             str(name): cells.to_numpy()
             if pd.api.types.is_numeric_dtype(cells.dtype)
             else pd.Categorical(cells, categories=cells.dropna().unique())
-            for name, cells in self._swept().items()
+            for name, cells in self._swept_frame().items()
         }
 
     @staticmethod
@@ -676,19 +681,21 @@ class Sweep:
         swept = {name: cells[place] for name, cells in coded.items()}
         return pd.DataFrame({"point": place, **swept, **columns}, copy=False)
 
-    def _summary(self, *, every: bool, as_text: bool = False) -> tuple[pd.DataFrame, str]:
+    def _point_table(self, *, every: bool, as_text: bool = False) -> tuple[pd.DataFrame, str]:
         """Returns the table with one row per point, and a summary of its warnings or ""."""
         require("pandas")
         import pandas as pd
 
         columns: dict[str, Any] = {"seed": [p.seed for p in self.points]} if every else {}
-        columns["trials"] = self._flagged["measured"]
+        columns["trials"] = self._flag_counts["measured"]
         if any(self.unmeasured):
             columns["unmeasured"] = self.unmeasured
-        if any(self._flagged["censored"]):
-            columns["censored"] = self._flagged["censored"]
+        if any(self._flag_counts["censored"]):
+            columns["censored"] = self._flag_counts["censored"]
         warnings: dict[str, str | None] = {}
-        for measure in [n for n in self.measures if n != "from_ms"] if every else self._asked():
+        for measure in (
+            [n for n in self.measures if n != "from_ms"] if every else self._default_measures()
+        ):
             name, unit = split_unit(measure)
             labels = ["mean", "p50", "p99"] if unit else ["mean", "share"]
             if measure in FLAGS or not every:
@@ -702,18 +709,20 @@ class Sweep:
                     columns[f"{name}_{label}_at_least"] = [f.at_least for f in found]
                 # Among all measures, some never vary or do not apply. That is no reason to warn.
                 serious = {k: f for k, f in enumerate(found) if f.at_least or not every}
-                warnings[measure] = warnings.get(measure) or self._warning(measure, serious)
+                warnings[measure] = warnings.get(measure) or self._summarise_warnings(
+                    measure, serious
+                )
             if every and unit:
                 columns[f"{name}_trials"] = [f.trials for f in found]
                 columns[f"{name}_censored"] = [f.censored for f in found]
-        frame = pd.concat([self._swept(), pd.DataFrame(columns)], axis=1)
+        frame = pd.concat([self._swept_frame(), pd.DataFrame(columns)], axis=1)
         if every:
             frame.insert(0, "point", range(len(self.points)))
         warned = [measure for measure, warning in warnings.items() if warning]
         others = f". There are also warnings for {', '.join(warned[1:])}" if warned[1:] else ""
         return frame, f"{warnings[warned[0]]}{others}" if warned else ""
 
-    def _asked(self) -> list[str]:
+    def _default_measures(self) -> list[str]:
         """Returns the measures that `to_frame` shows by default.
 
         These are the measures that the caller selected. If the sweep kept all measures, they are
@@ -723,10 +732,10 @@ class Sweep:
             return ["elected_ms", "agreed_ms"]
         return [name for name in self.measures if name not in FLAGS]
 
-    def _about(self) -> dict[str, Any]:
+    def _metadata(self) -> dict[str, Any]:
         """Returns the result's metadata (everything except the trials) as plain data."""
         return {
-            "format": _FORMAT,
+            "format": _FORMAT_VERSION,
             "seed": self.seed,
             "version": self.version,
             "common_random_numbers": self.common_random_numbers,
@@ -756,14 +765,18 @@ class Sweep:
         from pyarrow import parquet
 
         target = path_of("path", path)
-        coded = self._coded()
+        coded = self._swept_columns()
         tables = (
             pa.Table.from_pandas(self._trial_frame(coded, columns), preserve_index=False)
             for columns in self._row_groups()
         )
         first = next(tables)
         schema = first.schema.with_metadata(
-            {_METADATA: json.dumps({**self._about(), "source_hash": self.source_hash}).encode()}
+            {
+                _METADATA_KEY: json.dumps(
+                    {**self._metadata(), "source_hash": self.source_hash}
+                ).encode()
+            }
         )
         with parquet.ParquetWriter(target, schema, compression="zstd") as writer:
             for table in itertools.chain([first], tables):
@@ -778,7 +791,10 @@ class Sweep:
                 at, size = 0, len(table["measured"])
                 while at < size:
                     if rows == _ROW_GROUP:
-                        yield {name: _joined([part[name] for part in parts]) for name in parts[0]}
+                        yield {
+                            name: _concatenate_read_only([part[name] for part in parts])
+                            for name in parts[0]
+                        }
                         parts, rows = [], 0
                     end = min(size, at + _ROW_GROUP - rows)
                     trial = np.arange(first + at, first + end, dtype=np.int64)
@@ -786,7 +802,9 @@ class Sweep:
                     parts.append({"point": np.full_like(trial, point), "trial": trial, **part})
                     rows, at = rows + end - at, end
         names = ("point", "trial", *self.measures)
-        yield {name: _joined([part[name] for part in parts], np.int64) for name in names}
+        yield {
+            name: _concatenate_read_only([part[name] for part in parts], np.int64) for name in names
+        }
 
     @classmethod
     def read_parquet(cls, path: str | os.PathLike[str]) -> Sweep:
@@ -814,10 +832,10 @@ class Sweep:
             untrusted.check_printable("a column", schema.names)
             numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
             table = parquet.read_table(source, columns=numeric)
-            about = untrusted.parse_json((schema.metadata or {})[_METADATA])
+            about = untrusted.parse_json((schema.metadata or {})[_METADATA_KEY])
             untrusted.check_printable("a name", about)
-            if about["format"] != _FORMAT:
-                raise ValueError(f"has format {about['format']}, not {_FORMAT}")
+            if about["format"] != _FORMAT_VERSION:
+                raise ValueError(f"has format {about['format']}, not {_FORMAT_VERSION}")
             points = tuple(
                 Point(
                     {n: tuple(v) if isinstance(v, list) else v for n, v in p["values"].items()},

@@ -97,7 +97,7 @@ class Precision:
         if self.max_trials is not None:
             whole_number("max_trials", self.max_trials, 1, 10**9)
 
-    def _judge(self, result: Sweep, point: int) -> tuple[bool, str | None]:
+    def _judge_precision(self, result: Sweep, point: int) -> tuple[bool, str | None]:
         """Returns whether a point needs no more trials, and what to say if it ends now."""
         result.column(self.measure)
         figure = result._estimate(self.measure, self.statistic, point)
@@ -108,7 +108,7 @@ class Precision:
             level = level_of(self.statistic)
             least = intervals.of_share(figure.censored, figure.trials)[0]
             return level is None or least > 1 - level, f"{missed}; {figure.warning}"
-        values, _ = result._sample(self.measure, point)
+        values, _ = result._measured_values(self.measure, point)
         is_share = threshold_of(self.statistic) is not None
         if figure.trials and not is_share and np.nanmin(values) == np.nanmax(values):
             same = without_spread(float(np.nanmin(values)), figure.trials)
@@ -212,7 +212,7 @@ def sweep(
     if until is not None and not isinstance(until, Precision):
         raise ValueError(f"until={until!r}: must be an electionlab.sweeps.Precision")
     base = Base(protocol, experiment, network, machine, faults, options, machines)
-    wanted = _measures(measures, until)
+    wanted = _requested_measures(measures, until)
     points = make_points(base, over or [{}], seed, common_random_numbers=common, measures=wanted)
     kept = None if measures is None else wanted
     if not threads and all(isinstance(point.protocol, UserProtocol) for point in points):
@@ -247,15 +247,15 @@ def sweep(
 
 def warnings_of(result: Sweep, until: Precision | None) -> list[str]:
     """Says how many trials could not be measured, and where a `Precision` was not reached."""
-    found = [_unmeasured(result)]
+    found = [_unmeasured_warning(result)]
     if until is not None and not result.interrupted:
-        reasons = {k: until._judge(result, k)[1] for k in range(len(result))}
-        if said := result._summarised(until.measure, reasons):
+        reasons = {k: until._judge_precision(result, k)[1] for k in range(len(result))}
+        if said := result._quote_first_reason(until.measure, reasons):
             found.append(f"until: {said}")
     return [warning for warning in found if warning]
 
 
-def _unmeasured(result: Sweep) -> str | None:
+def _unmeasured_warning(result: Sweep) -> str | None:
     """Says how many trials measured nothing, if there are any."""
     if not any(counts := result.unmeasured):
         return None
@@ -272,7 +272,7 @@ def _unmeasured(result: Sweep) -> str | None:
     )
 
 
-def _measures(measures: Sequence[str] | None, until: Precision | None) -> tuple[str, ...]:
+def _requested_measures(measures: Sequence[str] | None, until: Precision | None) -> tuple[str, ...]:
     """Returns the names of the measures that the caller asks for."""
     wanted = [] if until is None else [until.measure]
     if measures is not None:
@@ -373,21 +373,21 @@ class _Run:
         seed: int,
     ) -> None:
         self._runner, self._journal, self._states = runner, journal, states
-        self._until, self._seed = until, seed
-        self._cap = trials
+        self._precision, self._seed = until, seed
+        self._max_trials = trials
         if until is not None:
-            self._cap = until.max_trials or trials * 2**MAX_DOUBLINGS
-            if self._cap < trials:
-                raise ValueError(f"max_trials={self._cap}: must be at least trials={trials}")
-        self._finished = 0
-        self._planned = 0
+            self._max_trials = until.max_trials or trials * 2**MAX_DOUBLINGS
+            if self._max_trials < trials:
+                raise ValueError(f"max_trials={self._max_trials}: must be at least trials={trials}")
+        self._trials_finished = 0
+        self._trials_planned = 0
         if journal is not None:
-            self._keys = {state.point.id: key_of(state.point) for state in states}
+            self._journal_keys = {state.point.id: key_of(state.point) for state in states}
             self._load_journal(journal)
 
     def _load_journal(self, journal: Journal) -> None:
         """Loads the finished trials from the journal file, so that they do not run again."""
-        known = {self._keys[state.point.id]: state for state in self._states}
+        known = {self._journal_keys[state.point.id]: state for state in self._states}
         settings = {key.partition("/")[0] for key in known}
         outdated = 0
         for key, first, count, columns in journal.chunks():
@@ -423,41 +423,41 @@ class _Run:
             at = end
         return found
 
-    def _done(self, state: Progress) -> int:
+    def _trials_done(self, state: Progress) -> int:
         return sum(size_of(columns) for _, columns in self.kept(state))
 
-    def _enough(self, state: Progress) -> bool:
+    def _has_enough_trials(self, state: Progress) -> bool:
         """Returns whether the parameter combination that ``state`` tracks needs no more trials.
 
         Call this method after the planned trials have finished.
 
         If the estimate is not yet precise enough, this doubles the planned number of trials.
         """
-        while self._until is not None:
+        while self._precision is not None:
             count = state.target - state.first
-            if count >= self._cap or self._precise(state):
+            if count >= self._max_trials or self._is_precise(state):
                 return True
-            state.target = state.first + min(2 * count, self._cap)
-            self._planned += state.target - state.first - count
+            state.target = state.first + min(2 * count, self._max_trials)
+            self._trials_planned += state.target - state.first - count
             state.plan()
             if state.open_ranges:
                 return False
         return True
 
-    def _precise(self, state: Progress) -> bool:
-        assert self._until is not None
+    def _is_precise(self, state: Progress) -> bool:
+        assert self._precision is not None
         one = Sweep.of_chunks((state.point,), [self.kept(state)], seed=self._seed)
-        return self._until._judge(one, 0)[0]
+        return self._precision._judge_precision(one, 0)[0]
 
     def run(self, pressed: Callable[[], bool], on_progress: CountCallback) -> bool:
         """Runs all trials, and returns whether Ctrl-C interrupted them."""
         waiting: list[Progress] = []
-        self._planned = sum(state.target - state.first for state in self._states)
+        self._trials_planned = sum(state.target - state.first for state in self._states)
         for state in self._states:
             state.plan()
-            if state.open_ranges or not self._enough(state):
+            if state.open_ranges or not self._has_enough_trials(state):
                 waiting.append(state)
-        self._finished = sum(self._done(state) for state in self._states)
+        self._trials_finished = sum(self._trials_done(state) for state in self._states)
         # The loop below takes its work from the end of `waiting`, so reverse the list to run the
         # parameter combinations in their original order.
         waiting.reverse()
@@ -467,14 +467,14 @@ class _Run:
                 self._runner.submit(state, *state.take(self._runner.wanted_s))
                 if not state.open_ranges:
                     waiting.pop()
-            self._collect(POLL_S, waiting)
-            on_progress(self._finished, self._planned)
+            self._collect_batch(POLL_S, waiting)
+            on_progress(self._trials_finished, self._trials_planned)
             if pressed():
                 self._drain()
                 return True
         return False
 
-    def _collect(self, timeout_s: float, waiting: list[Progress] | None) -> None:
+    def _collect_batch(self, timeout_s: float, waiting: list[Progress] | None) -> None:
         """Waits up to ``timeout_s`` for a batch of trials to finish, and stores its results."""
         ended = self._runner.next(timeout_s)
         if ended is None:
@@ -483,16 +483,16 @@ class _Run:
         done = size_of(columns)
         if done:
             if self._journal is not None:
-                self._journal.append(self._keys[state.point.id], first, done, columns)
+                self._journal.append(self._journal_keys[state.point.id], first, done, columns)
             state.chunks[first] = columns
-            self._finished += done
+            self._trials_finished += done
         if waiting is None:
             return
         if done < asked:
             state.open_ranges.append((first + done, asked - done))
             if state not in waiting:
                 waiting.append(state)
-        elif not state.open_ranges and not state.running and not self._enough(state):
+        elif not state.open_ranges and not state.running and not self._has_enough_trials(state):
             waiting.append(state)
 
     def _drain(self) -> None:
@@ -500,7 +500,7 @@ class _Run:
         self._runner.stop()
         end = time.monotonic() + LAST_S
         while self._runner.busy and time.monotonic() < end:
-            self._collect(POLL_S, None)
+            self._collect_batch(POLL_S, None)
 
 
 __all__: Sequence[str] = ["Precision", "Sweep", "complete", "for_each_seed", "sweep"]

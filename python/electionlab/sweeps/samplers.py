@@ -55,7 +55,7 @@ def _python_number(value: Any) -> Any:
     return value.item() if isinstance(value, np.generic) else value
 
 
-def _lists(over: Any) -> dict[str, list[Any]]:
+def _read_value_lists(over: Any) -> dict[str, list[Any]]:
     if not isinstance(over, Mapping):
         raise ValueError(f"over={over!r}: must be a dict of names and lists of values")
     lists: dict[str, list[Any]] = {}
@@ -108,7 +108,7 @@ def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     Raises:
         ValueError: An entry is empty or not a list, or there are too many combinations.
     """
-    lists = _lists(over)
+    lists = _read_value_lists(over)
     count = math.prod(len(values) for values in lists.values())
     if count > MAX_POINTS:
         raise ValueError(f"over: {count:,} points; must be at most {MAX_POINTS:,}")
@@ -125,7 +125,7 @@ def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     Raises:
         ValueError: An entry is empty or not a list, or the lengths differ.
     """
-    lists = _lists(over)
+    lists = _read_value_lists(over)
     if len({len(values) for values in lists.values()}) > 1:
         sizes = ", ".join(f"{name!r} has {len(values)}" for name, values in lists.items())
         raise ValueError(f"over: must have the same number of values for each name; {sizes}")

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 #: The measures that end a trial, each with the experiment's end condition.
-_UNTIL = {"agreed_ms": "agreed", "elected_ms": "elected", "committed_ms": "committed"}
+_UNTIL_BY_MEASURE = {"agreed_ms": "agreed", "elected_ms": "elected", "committed_ms": "committed"}
 #: The spread of fewer repetitions says too little about the error.
 _MIN_REPETITIONS = 16
 #: The search is given up if no run of this many repetitions has reached the threshold.
@@ -205,15 +205,15 @@ def tail(
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(5)")
     above_ms = real_number("above_ms", above_ms, above=0)
-    if measure not in _UNTIL:
-        raise no_such("measure", measure, _UNTIL)
+    if measure not in _UNTIL_BY_MEASURE:
+        raise no_such("measure", measure, _UNTIL_BY_MEASURE)
     relative_error = real_number("relative_error", relative_error, above=0)
     particles = whole_number("particles", particles, 100, 10**6)
     most = whole_number("max_repetitions", max_repetitions, _MIN_REPETITIONS, 10**6)
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
-    experiment = _experiment(protocol, experiment)
-    ending = experiment.replaced(until=_UNTIL[measure], horizon_ms=above_ms)
+    experiment = _check_experiment(protocol, experiment)
+    ending = experiment.replaced(until=_UNTIL_BY_MEASURE[measure], horizon_ms=above_ms)
     (point,) = make_points(
         Base(protocol, ending, network, machine, faults, options, machines), [{}], seed
     )
@@ -224,22 +224,24 @@ def tail(
     ):
         (pilot,) = run([above_ms], range(1), lambda _: on_progress(0, _MIN_REPETITIONS))
         done: list[_Repetition] = []
-        while (wanted := min(most, _wanted(done, particles, relative_error))) > len(done):
+        while (wanted := min(most, _repetitions_needed(done, particles, relative_error))) > len(
+            done
+        ):
             done += run(
                 pilot["levels_ms"],
                 range(len(done) + 1, wanted + 1),
                 lambda finished: on_progress(len(done) + finished, wanted),  # noqa: B023
             )
     warn_if_changed()
-    shares = _shares(done, particles)
+    shares = _shares_by_level(done, particles)
     curve = {
-        level_ms: _estimate(shares[:, k], particles, is_plain=k == 0)
+        level_ms: _estimate_level(shares[:, k], particles, is_plain=k == 0)
         for k, level_ms in enumerate(pilot["levels_ms"])
     }
     error = _relative_error(shares[:, -1])
     *_, found = curve.values()
     last = dataclasses.asdict(found)
-    last["warning"] = _warning(curve, done, error, relative_error)
+    last["warning"] = _reliability_warning(curve, done, error, relative_error)
     if missed := _missed_delay(point.definition["config"], found, above_ms):
         # Each first run is also a plain trial, and these limit what the copies cannot find.
         last["high"] = min(last["high"] + intervals.unseen_share(last["trials"]), 1.0)
@@ -261,7 +263,7 @@ def tail(
     )
 
 
-def _experiment(protocol: Protocol | UserProtocol, given: Experiment | None) -> Experiment:
+def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | None) -> Experiment:
     """Returns the experiment to run, and checks that splitting can take over after its start."""
     if given is None:
         if isinstance(found := default_experiment(protocol), ColdStart):
@@ -346,7 +348,7 @@ def _splitter(
         pool.shutdown(cancel_futures=True)
 
 
-def _shares(done: Sequence[_Repetition], particles: int) -> Any:
+def _shares_by_level(done: Sequence[_Repetition], particles: int) -> Any:
     """Returns each repetition's estimate for each level, with shape (repetitions, levels)."""
     return np.cumprod(np.array([r["survivors"] for r in done]) / particles, axis=1)
 
@@ -356,11 +358,11 @@ def _relative_error(shares: Any) -> float:
     return float((shares / mean).std(ddof=1)) / math.sqrt(shares.size) if mean else math.inf
 
 
-def _wanted(done: Sequence[_Repetition], particles: int, relative_error: float) -> int:
+def _repetitions_needed(done: Sequence[_Repetition], particles: int, relative_error: float) -> int:
     """Returns how many repetitions the error needs, judging by those that are done."""
     if not done:
         return _MIN_REPETITIONS
-    error = _relative_error(_shares(done, particles)[:, -1])
+    error = _relative_error(_shares_by_level(done, particles)[:, -1])
     if math.isinf(error):
         return _MAX_EMPTY_REPETITIONS
     if error <= relative_error:
@@ -370,7 +372,7 @@ def _wanted(done: Sequence[_Repetition], particles: int, relative_error: float) 
     return math.ceil(1.2 * len(done) * min((error / relative_error) ** 2, 4))
 
 
-def _estimate(shares: Any, particles: int, *, is_plain: bool) -> Estimate:
+def _estimate_level(shares: Any, particles: int, *, is_plain: bool) -> Estimate:
     """Combines the repetitions at one level. At the first level, the runs are plain trials."""
     trials, value = shares.size * particles, float(shares.mean())
     if value == 0:
@@ -384,20 +386,22 @@ def _estimate(shares: Any, particles: int, *, is_plain: bool) -> Estimate:
     return Estimate(value, low * value, min(high * value, 1.0), trials, 0)
 
 
-def _delays(setting: Any) -> Iterator[Delay]:
+def _delay_distributions(setting: Any) -> Iterator[Delay]:
     """Yields the distributions in a cluster's configuration, except the gaps between faults."""
     if isinstance(setting, list):
         for item in setting:
-            yield from _delays(item)
+            yield from _delay_distributions(item)
     elif isinstance(setting, dict) and setting.get("kind") in DELAY_KINDS:
         yield Delay(setting)
     elif isinstance(setting, dict):
-        yield from _delays([item for name, item in setting.items() if name != "interval_ms"])
+        yield from _delay_distributions(
+            [item for name, item in setting.items() if name != "interval_ms"]
+        )
 
 
 def _missed_delay(config: Mapping[str, Any], found: Estimate, above_ms: float) -> str | None:
     """Warns if one very long delay may cause more long failovers than splitting has found."""
-    for delay in () if found.at_most else _delays(config):
+    for delay in () if found.at_most else _delay_distributions(config):
         share = delay._share_above(above_ms)
         if found.value < _DELAYS_PER_FAILOVER * share and share * found.trials < _ENOUGH_DELAYS:
             return (
@@ -408,7 +412,7 @@ def _missed_delay(config: Mapping[str, Any], found: Estimate, above_ms: float) -
     return None
 
 
-def _warning(
+def _reliability_warning(
     curve: Mapping[float, Estimate], done: Sequence[_Repetition], error: float, goal: float
 ) -> str | None:
     found = []

@@ -441,7 +441,7 @@ def test_numpy_numbers_are_accepted() -> None:
 
 @pytest.mark.parametrize("value", [float("nan"), float("inf")])
 def test_command_arguments_must_be_finite(value: float) -> None:
-    with pytest.raises(ValueError, match=r"Propose\.value=(nan|inf): must be finite"):
+    with pytest.raises(ValueError, match=r"Propose\.value=(nan|inf): must be a finite number"):
         el.actions.command(1, "Propose", value=value)
 
 

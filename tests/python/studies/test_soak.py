@@ -13,7 +13,7 @@ from electionlab._core import run_scenario
 from electionlab.studies.soak_testing import configurations
 from electionlab.studies.soak_testing.nemesis import KINDS
 from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES
-from electionlab.studies.soak_testing.run import _play, _schedules
+from electionlab.studies.soak_testing.run import _play_schedules, _schedules
 
 #: Another seed tries other fault schedules.
 SEED = 1
@@ -78,7 +78,7 @@ def test_a_known_limit_is_counted_apart_from_failures() -> None:
     schedule = dataclasses.replace(
         schedule, faults=(el.actions.at(0, el.actions.crash(1)),), initial_leader=None
     )
-    found = _play(iter([schedule]), 1, 1, 1, lambda *_: None)
+    found = _play_schedules(iter([schedule]), 1, 1, 1, lambda *_: None)
     assert (found.runs, found.broken, found.limited) == (1, 0, 1)
     assert "1 did not agree because of a known limit" in str(found)
 

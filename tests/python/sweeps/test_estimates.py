@@ -296,7 +296,7 @@ def test_a_quantile_of_many_values_equals_that_of_the_sorted_values(
     misleading = np.where(np.arange(20_000) % 64, rng.random(20_000), 2)
     samples = [rng.exponential(size=20_000), rng.poisson(1, 20_000), misleading]
     whole = [intervals.quantile_with_ends(values, level) for values in samples]
-    monkeypatch.setattr(intervals, "_BLOCK", 3000)
+    monkeypatch.setattr(intervals, "_BLOCK_SIZE", 3000)
     assert [intervals.quantile_with_ends(values, level) for values in samples] == whole
 
 

@@ -167,14 +167,14 @@ def caused(
         (crashed_ms, elected_ms, False),
         (elected_ms, cluster.now, True),
     ):
-        now, before = (_sent(run, leader, begin_ms, end_ms) for run in (cluster, baseline))
+        now, before = (_count_sent(run, leader, begin_ms, end_ms) for run in (cluster, baseline))
         for kind, to_dead in {*now, *before}:
             more = now[kind, to_dead] - before[kind, to_dead]
             found[kind] += max(more, 0) if led or to_dead else more
     return {kind: count for kind, count in found.items() if count}
 
 
-def _sent(
+def _count_sent(
     cluster: Cluster, leader: Label, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
     """Counts the messages sent in (begin_ms, end_ms], except those sent by the old leader.
@@ -240,9 +240,9 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 
 
 # Several growth functions, such as n and n log n, are fitted to the measured costs. A fit counts as
-# close to the best fit if the ratio of their squared errors is at most `_CLOSE`. With ten cluster
+# close to the best fit if the ratio of their squared errors is at most this. With ten cluster
 # sizes, noise alone produces a larger ratio about 5 % of the time.
-_CLOSE = 3.0
+_CLOSE_ERROR_RATIO = 3.0
 
 
 class Growth(NamedTuple):
@@ -305,6 +305,6 @@ def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
     if len(fits) == 1:
         return nothing
     best = min(list(fits)[1:], key=lambda name: fits[name][0])
-    limit = _CLOSE * fits[best][0] + 1e-9 * fits["1"][0]
+    limit = _CLOSE_ERROR_RATIO * fits[best][0] + 1e-9 * fits["1"][0]
     close = tuple((name, fit[1]) for name, fit in fits.items() if fit[0] <= limit)
     return Growth(best, fits[best][1], fits[best][2], close)

@@ -129,18 +129,18 @@ def _late_links(given: FaultContext) -> list[Action]:
     ]
 
 
-_DRIFTING = Machine(clock_drift_ppm=(-200_000, 200_000))
+_DRIFTING_MACHINE = Machine(clock_drift_ppm=(-200_000, 200_000))
 
 
-def _late(given: FaultContext) -> dict[str, Any]:
+def _late_faults(given: FaultContext) -> dict[str, Any]:
     return {"actions": [*_late_links(given), *cuts(given), _leader_crashes(given)]}
 
 
-def _drift(given: FaultContext) -> dict[str, Any]:
-    return {"machine": _DRIFTING, "actions": [*cuts(given), _leader_crashes(given)]}
+def _drift_faults(given: FaultContext) -> dict[str, Any]:
+    return {"machine": _DRIFTING_MACHINE, "actions": [*cuts(given), _leader_crashes(given)]}
 
 
-def _within(given: FaultContext, name: str) -> tuple[random.Random, float, Label]:
+def _draw_time_and_node(given: FaultContext, name: str) -> tuple[random.Random, float, Label]:
     """Picks a random time and target for a fault, in a protocol that elects only once.
 
     Returns the random generator, a time in ms within the election's usual duration, and a member's
@@ -151,19 +151,19 @@ def _within(given: FaultContext, name: str) -> tuple[random.Random, float, Label
 
 
 def _crash_once(given: FaultContext) -> dict[str, Any]:
-    _, at_ms, node = _within(given, "crash")
+    _, at_ms, node = _draw_time_and_node(given, "crash")
     return {"actions": [actions.at(at_ms, actions.crash(node, restart_after_ms=given.timeout_ms))]}
 
 
 def _pause_once(given: FaultContext) -> dict[str, Any]:
-    _, at_ms, node = _within(given, "pause")
+    _, at_ms, node = _draw_time_and_node(given, "pause")
     return {
         "actions": [actions.at(at_ms, actions.pause(node, resume_after_ms=2 * given.timeout_ms))]
     }
 
 
 def _cut_once(given: FaultContext) -> dict[str, Any]:
-    draw, at_ms, _ = _within(given, "cut")
+    draw, at_ms, _ = _draw_time_and_node(given, "cut")
     if given.actors == 1:
         return {}
     split = _random_partition(draw, given)
@@ -186,7 +186,7 @@ FAULTS: dict[str, FaultClass] = {
             "late",
             "3 % of the messages take about two timeouts, longer than some protocols assume; "
             "the leader crashes about every 8 timeouts, and the network splits as in partition",
-            _late,
+            _late_faults,
             "3 % of the messages take about as long as two elections",
             lambda given: {"actions": _late_links(given)},
         ),
@@ -209,9 +209,9 @@ FAULTS: dict[str, FaultClass] = {
             "drift",
             "every clock runs up to 20 % fast or slow; the leader crashes about every 8 "
             "timeouts, and the network splits as in partition",
-            _drift,
+            _drift_faults,
             "every clock runs up to 20 % fast or slow",
-            lambda given: {"machine": _DRIFTING},
+            lambda given: {"machine": _DRIFTING_MACHINE},
         ),
     )
 }

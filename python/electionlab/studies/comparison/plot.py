@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from electionlab.studies.comparison.run import Comparison
 
 _WIDTH_IN, _ROW_IN = 6.4, 0.26
-_DARK, _PALE = "#0072B2", "#8CCBF0"
+_DARK_BLUE, _PALE_BLUE = "#0072B2", "#8CCBF0"
 
 
 @sizes.sized
@@ -64,7 +64,7 @@ def plot_comparison(
     )
 
 
-def _rows(ax: Axes | None, names: Sequence[str]) -> Axes:
+def _protocol_axes(ax: Axes | None, names: Sequence[str]) -> Axes:
     """Returns Matplotlib axes whose y axis lists the protocols' names."""
     ax = style.axes_or_new(ax, _WIDTH_IN, _ROW_IN * (len(names) + 1))
     ax.set_yticks(range(len(names)), names, parse_math=False)
@@ -94,7 +94,7 @@ def plot_guarantees(
 
     names = [name for name in result.protocols if result.fails_over(name)]
     names.sort(key=lambda name: np.nan_to_num(share(name, "partition")))
-    ax = _rows(ax, names)
+    ax = _protocol_axes(ax, names)
     if not names:
         return ax
     for row, name in enumerate(names):
@@ -109,7 +109,7 @@ def plot_guarantees(
                 ax,
                 column,
                 row,
-                _percent(value, ever),
+                _percent_text(value, ever),
                 ha="center",
                 va="center",
                 color="white" if shade > 0.6 else "black" if ever else style.GREY,
@@ -128,7 +128,7 @@ def plot_guarantees(
     return ax
 
 
-def _percent(share: float, ever: bool) -> str:
+def _percent_text(share: float, ever: bool) -> str:
     if math.isnan(share):
         return "–"
     if share == 0:
@@ -149,14 +149,14 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
         if result.fails_over(name)
     }
     names = sorted(found, key=lambda name: _rank(found[name][0]))
-    ax = _rows(ax, names)
+    ax = _protocol_axes(ax, names)
     if not names:
         return ax
     median, low, high = np.array([[one.value for one in found[name]] for name in names]).T
-    ax.hlines(range(len(names)), low, high, color=_PALE, linewidth=7)
+    ax.hlines(range(len(names)), low, high, color=_PALE_BLUE, linewidth=7)
     is_bound = np.array([found[name][0].at_least for name in names])
-    ax.plot(median[~is_bound], np.flatnonzero(~is_bound), "o", color=_DARK)
-    ax.plot(median[is_bound], np.flatnonzero(is_bound), color=_DARK, **charts.arrow("right"))
+    ax.plot(median[~is_bound], np.flatnonzero(~is_bound), "o", color=_DARK_BLUE)
+    ax.plot(median[is_bound], np.flatnonzero(is_bound), color=_DARK_BLUE, **charts.arrow("right"))
     ax.axvline(result.timeout_ms, color=style.BLACK, linestyle=":", linewidth=1.2)
     if charts.is_log(None, [*median, *high]):
         charts.set_log_scale(ax, "x", [*low, *high])
@@ -207,18 +207,20 @@ def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None 
     nodes = min((max(by_size) for by_size in costs.values()), default=0)
     found = {name: by_size[nodes] for name, by_size in costs.items() if nodes in by_size}
     names = sorted(found, key=lambda name: _rank(found[name]))
-    ax = _rows(ax, names)
+    ax = _protocol_axes(ax, names)
     if not names:
         return ax
     values = np.fmax([found[name].value for name in names], 0.0)
-    colours = [_DARK if result.fails_over(name) else _PALE for name in names]
-    labels = [f"{_cost(found[name])}{_growth(result.orders[name].name)}" for name in names]
+    colours = [_DARK_BLUE if result.fails_over(name) else _PALE_BLUE for name in names]
+    labels = [
+        f"{_cost_text(found[name])}{_growth_text(result.orders[name].name)}" for name in names
+    ]
     bars = ax.barh(range(len(names)), values, 0.7, color=colours)
     ax.bar_label(bars, labels, padding=4, fontsize=style.FONT_SIZE)
     ax.set_xlim(0, 1.35 * max(values.max(), 1))
     ax.set_xticks([])
     complete = [name for name in names if not found[name].at_least]
-    ends = dict.fromkeys(f"{_cost(found[n])} ({n})" for n in complete[:1] + complete[-1:])
+    ends = dict.fromkeys(f"{_cost_text(found[n])} ({n})" for n in complete[:1] + complete[-1:])
     lines = [f"With {nodes} nodes, an election costs {' to '.join(ends)} messages"] if ends else []
     if cut := len(names) - len(complete):
         lines.append(f"In {cut} of {len(names)} protocols, some elections did not finish")
@@ -226,7 +228,7 @@ def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None 
         ax,
         ".\n".join(lines),
         "mean messages on top of routine traffic, and how they grow with n nodes"
-        + ("; pale: elects only once" if _PALE in colours else ""),
+        + ("; pale: elects only once" if _PALE_BLUE in colours else ""),
     )
     return ax
 
@@ -236,11 +238,11 @@ def _rank(one: Measurement) -> tuple[bool, float]:
     return one.at_least, one.value
 
 
-def _cost(one: Measurement) -> str:
+def _cost_text(one: Measurement) -> str:
     text = f"{one.sign}{max(one.value, 0.0):,.0f}"
     return f"{text} ({one.unfinished})" if one.censored else text
 
 
-def _growth(order: str) -> str:
+def _growth_text(order: str) -> str:
     order = order.replace("^2", "²").replace("^3", "³").replace("..", "to").replace("1", "constant")
     return "" if order == "unknown" else f"   ({order})"

@@ -112,26 +112,26 @@ class Comparison:
         The text gives 95 % confidence intervals in brackets.
         """
         if not self.fails_over(protocol):
-            return self._ending(protocol, fault)
+            return self._ending_text(protocol, fault)
         both = self.measurement(protocol, "runs_with_two_leaders_at_once", fault)
         epoch = self.measurement(protocol, "runs_with_two_leaders_in_one_epoch", fault)
         agree = self.measurement(protocol, "runs_that_agree_again", fault)
         share = self.measurement(protocol, "time_with_two_leaders", fault)
         splits = self.measurement(protocol, "two_leaders_at_once_per_h", fault)
         if both.value > 0 and share.value > 0:
-            words = f"two leaders {_percent(share)} of the time"
+            words = f"two leaders {_percent_text(share)} of the time"
         elif both.value > 0:
             words = "two leaders for an instant" + (" after waking" if fault == "pause" else "")
-            words += f", {_compact(splits)} per hour"
+            words += f", {_measurement_text(splits)} per hour"
         elif self.measurement(protocol, "leader_changes_per_h", fault).value == 0:
             words = "not tested: the leader never changed"
         else:
-            words = f"one leader (two in {_percent(both)} of the runs)"
+            words = f"one leader (two in {_percent_text(both)} of the runs)"
         if both.value > 0 and not math.isnan(epoch.value):
             words += (
                 ", one per epoch"
                 if epoch.value == 0
-                else f", in the same epoch in {_percent(epoch)} of the runs"
+                else f", in the same epoch in {_percent_text(epoch)} of the runs"
             )
         stale = self._by_key.get(
             (protocol, "stale_writes_per_1000_fencing_none", fault, self.nodes)
@@ -139,10 +139,10 @@ class Comparison:
         if stale is not None and stale.value > 0:
             words += "; stale writes"
         if agree.value < 1:
-            words += f"; {_percent(agree)} of the runs agree afterwards"
+            words += f"; {_percent_text(agree)} of the runs agree afterwards"
         return words
 
-    def _ending(self, protocol: str, fault: str) -> str:
+    def _ending_text(self, protocol: str, fault: str) -> str:
         shares = {
             words: self.measurement(protocol, f"runs_that_end_with_{what}", fault)
             for what, words in (
@@ -153,7 +153,7 @@ class Comparison:
             )
         }
         return ", ".join(
-            f"{words} {_percent(share)}"
+            f"{words} {_percent_text(share)}"
             for words, share in shares.items()
             if share.value > 0 or words in ("one leader", "all agree")
         )
@@ -174,9 +174,9 @@ class Comparison:
                 row[fault] = self.verdict(name, fault)
             fails_over = self.fails_over(name)
             cost = self.measurement(name, "failover_messages" if fails_over else "first_messages")
-            row["messages per election"] = _compact(cost)
+            row["messages per election"] = _measurement_text(cost)
             row["growth"] = str(self.orders[name])
-            row["special case"] = self._second(name)
+            row["special case"] = self._special_case_text(name)
             row["closed form"] = self.abouts[name]["cost"]
             for title, key in (
                 ("detection ms", "detection_ms"),
@@ -185,39 +185,43 @@ class Comparison:
             ):
                 spread = [self.measurement(name, f"{key}_{q}") for q in ("p05", "p50", "p95")]
                 row[title] = (
-                    "" if math.isnan(spread[1].value) else " / ".join(map(_compact, spread))
+                    ""
+                    if math.isnan(spread[1].value)
+                    else " / ".join(map(_measurement_text, spread))
                 )
             for fencing in ("none", "token"):
                 stale = [
-                    f"{fault} {_compact(figure)}"
+                    f"{fault} {_measurement_text(figure)}"
                     for fault in PAUSES
-                    if (figure := self._stale(name, fencing, fault)) is not None
+                    if (figure := self._stale_writes(name, fencing, fault)) is not None
                 ]
                 row[f"stale writes per 1000, fencing {fencing}"] = ", ".join(stale)
             load = self.measurement(name, "leader_share")
-            row["leader's load"] = "" if math.isnan(load.value) else _percent(load)
-            row["idle messages/s"] = _compact(self.measurement(name, "quiet_messages_per_s"))
+            row["leader's load"] = "" if math.isnan(load.value) else _percent_text(load)
+            row["idle messages/s"] = _measurement_text(
+                self.measurement(name, "quiet_messages_per_s")
+            )
             row["unexplained changes/h"] = ""
             if fails_over:
-                row["unexplained changes/h"] = _compact(
+                row["unexplained changes/h"] = _measurement_text(
                     self.measurement(name, "unexplained_changes_per_h", "hour")
                 )
             row["unfinished runs"] = self._unfinished_text(name)
             rows.append(row)
         return pd.DataFrame(rows).set_index("protocol")
 
-    def _stale(self, protocol: str, fencing: str, fault: str) -> Measurement | None:
+    def _stale_writes(self, protocol: str, fencing: str, fault: str) -> Measurement | None:
         measure = f"stale_writes_per_1000_fencing_{fencing}"
         return self._by_key.get((protocol, measure, fault, self.nodes))
 
-    def _second(self, protocol: str) -> str:
+    def _special_case_text(self, protocol: str) -> str:
         for measure, words in (
             ("worst_order_messages", "in the worst order tried"),
             ("one_proposer_messages", "with one proposer"),
         ):
             found = self._by_key.get((protocol, measure, "", self.nodes))
             if found is not None:
-                return f"{words} {_compact(found)}, {self.other_orders[protocol]}"
+                return f"{words} {_measurement_text(found)}, {self.other_orders[protocol]}"
         return ""
 
     def _unfinished_text(self, protocol: str) -> str:
@@ -254,15 +258,19 @@ class Comparison:
                 {
                     "protocol": name,
                     "claimed cost": cost,
-                    "messages per failover": _compact(self.measurement(name, "failover_messages")),
+                    "messages per failover": _measurement_text(
+                        self.measurement(name, "failover_messages")
+                    ),
                     "growth": str(self.orders[name]),
                     "claimed consistency": consistency,
-                    "time with two leaders in partitions": _percent(both),
+                    "time with two leaders in partitions": _percent_text(both),
                     "runs with two leaders in one epoch": (
-                        "no epochs" if math.isnan(epoch.value) else _percent(epoch)
+                        "no epochs" if math.isnan(epoch.value) else _percent_text(epoch)
                     ),
                     "claimed speed": speed,
-                    "median downtime, ms": _compact(self.measurement(name, "downtime_ms_p50")),
+                    "median downtime, ms": _measurement_text(
+                        self.measurement(name, "downtime_ms_p50")
+                    ),
                 }
             )
         return pd.DataFrame(rows).set_index("protocol") if rows else pd.DataFrame()
@@ -289,19 +297,23 @@ class Comparison:
         return str(self.table().to_html())
 
 
-def _compact(one: Measurement) -> str:
+def _measurement_text(one: Measurement) -> str:
     """Formats a measurement with three digits, followed by its interval if that is known."""
     if math.isnan(one.value):
         return "none"
-    text = one.sign + _short(one.value)
-    return text if math.isnan(one.low) else f"{text} [{_short(one.low)}, {_short(one.high)}]"
+    text = one.sign + _three_digits(one.value)
+    return (
+        text
+        if math.isnan(one.low)
+        else f"{text} [{_three_digits(one.low)}, {_three_digits(one.high)}]"
+    )
 
 
-def _short(value: float) -> str:
+def _three_digits(value: float) -> str:
     return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"
 
 
-def _percent(one: Measurement) -> str:
+def _percent_text(one: Measurement) -> str:
     """Formats a share as a percentage, followed by its interval if that is known."""
     text = f"{share_text(one.value)} %"
     if math.isnan(one.low):
@@ -318,7 +330,9 @@ def share_text(share: float) -> str:
     return f"{100 * share:.3g}" if share < 0.999 else f"{100 * share:.4g}"
 
 
-def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[list[Subject], int]:
+def _read_subjects(
+    protocols: Any, nodes: int | None, timeout_ms: float
+) -> tuple[list[Subject], int]:
     """Validates the protocols to compare, and returns them with the cluster size."""
     if protocols is None:
         protocols = list(PROTOCOLS)
@@ -392,7 +406,7 @@ def compare(
         ValueError: An argument is out of range, or a protocol unknown.
     """
     timeout_ms = real_number("timeout_ms", timeout_ms, above=0)
-    subjects, nodes = _subjects(protocols, nodes, timeout_ms)
+    subjects, nodes = _read_subjects(protocols, nodes, timeout_ms)
     runs = whole_number("runs", runs, 1, 10**6)
     trials = whole_number("trials", trials, 1, 10**6)
     hours = whole_number("hours", hours, 1, 10**4)

@@ -75,19 +75,21 @@ class ProtocolBenchmark:
         self.subject, self._plan = subject, plan
         self.found: list[Measurement] = []
         fails_over = subject.about["fails_over"]
-        self._elections()
-        self.growth = self._growth("failover_messages" if fails_over else "first_messages")
-        self.other_growth = self._second_cost()
+        self._measure_elections()
+        self.growth = self._fit_growth("failover_messages" if fails_over else "first_messages")
+        self.other_growth = self._measure_special_case()
         if fails_over:
             for fault in FAULTS:
-                self._under_fault(fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs)
+                self._measure_under_fault(
+                    fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs
+                )
             if subject.name in WITH_WORKLOAD and not isinstance(subject.given, UserProtocol):
-                self._fencing()
-            self._under_fault("hour", hour, _HOUR_MS, plan.hours)
+                self._measure_fencing()
+            self._measure_under_fault("hour", hour, _HOUR_MS, plan.hours)
         else:
-            self._endings()
+            self._measure_endings()
 
-    def _each(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
+    def _run_seeds(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
         return for_each_seed(play, runs, seed=self._plan.seed, threads=self._plan.threads)
 
     def _record(
@@ -107,7 +109,7 @@ class ProtocolBenchmark:
             for (about, measure), figure in figures.items()
         ]
 
-    def _growth(self, measure: str) -> Growth:
+    def _fit_growth(self, measure: str) -> Growth:
         points = [one for one in self.found if one.measure == measure]
         # A lower bound does not say how the cost grows.
         costs = [math.nan if one.at_least else one.value for one in points]
@@ -119,13 +121,13 @@ class ProtocolBenchmark:
         large = LARGE_SIZES if "initiators" in self.subject.option_names else ()
         return sorted({*SIZES, *large, self._plan.nodes})
 
-    def _elections(self) -> None:
+    def _measure_elections(self) -> None:
         """Measures the cost and speed of undisturbed elections at each cluster size."""
         patience_ms, trials = self._plan.patience_ms, self._plan.trials
         for n in self._sizes():
             if n != self._plan.nodes:
                 trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
-            found = self._each(
+            found = self._run_seeds(
                 lambda seed, n=n: measure_election(self.subject, n, patience_ms, seed).row(),  # type: ignore[misc]
                 self._plan.trials if n == self._plan.nodes else trials,
             )
@@ -141,7 +143,7 @@ class ProtocolBenchmark:
             self._record(figures, n=n)
         self._plan.step()
 
-    def _second_cost(self) -> Growth | None:
+    def _measure_special_case(self) -> Growth | None:
         """Measures the message count at several cluster sizes, for a special case.
 
         The special cases are a ring with its ids in the worst order, and Paxos with one proposer.
@@ -157,7 +159,7 @@ class ProtocolBenchmark:
                 else [{"proposers": [1]}]
             )
             tried = [
-                self._each(
+                self._run_seeds(
                     lambda seed, n=n, o=options: first_messages(  # type: ignore[misc]
                         self.subject, n, patience_ms, o, seed
                     ),
@@ -169,21 +171,21 @@ class ProtocolBenchmark:
             # An order whose elections did not finish may be worse than all others.
             worst = max(costs, key=lambda cost: (cost.at_least, cost.value))
             self._record({("cost", measure): worst}, n=n)
-        return self._growth(measure)
+        return self._fit_growth(measure)
 
-    def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
+    def _fault_contexts(self, end_ms: float) -> Callable[[int], FaultContext]:
         """Returns a function that builds the `FaultContext` for a run's seed."""
         plan = self._plan
         protocol = self.subject.make(plan.nodes, plan.seed)
         actors, labels = actors_of(protocol), labels_of(protocol)
         return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed, labels)
 
-    def _under_fault(
+    def _measure_under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
     ) -> None:
         """Measures how well the protocol meets each requirement under one kind of fault."""
-        plan, subject, context = self._plan, self.subject, self._context(end_ms)
-        found = self._each(
+        plan, subject, context = self._plan, self.subject, self._fault_contexts(end_ms)
+        found = self._run_seeds(
             lambda seed: trial(
                 subject.make(plan.nodes, seed),
                 during(context(seed)),
@@ -197,7 +199,7 @@ class ProtocolBenchmark:
         self._record(estimates_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
         plan.step()
 
-    def _endings(self) -> None:
+    def _measure_endings(self) -> None:
         """For a one-shot protocol, counts the leaders that remain after each kind of fault.
 
         A one-shot protocol holds a single election and never replaces its leader.
@@ -206,7 +208,7 @@ class ProtocolBenchmark:
         asked = ("first_ms_p50", plan.nodes)
         (median_ms,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)
         for fault in FAULTS:
-            found = self._each(
+            found = self._run_seeds(
                 lambda seed, f=fault: ending(  # type: ignore[misc]
                     subject, f, plan.nodes, median_ms, plan.patience_ms, seed
                 ),
@@ -216,14 +218,14 @@ class ProtocolBenchmark:
             plan.step()
         plan.step()
 
-    def _fencing(self) -> None:
+    def _measure_fencing(self) -> None:
         """Measures how many stale writes the shared resource accepts, per 1000 writes.
 
         A write is stale if its leader has been replaced. The measurement runs with and without
         fencing tokens, under pauses and under partitions.
         """
         plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
-        context = self._context(end_ms)
+        context = self._fault_contexts(end_ms)
 
         def stale(resource: Resource, fault: str, seed: int) -> dict[str, float]:
             cluster = Cluster(
@@ -244,6 +246,8 @@ class ProtocolBenchmark:
                 fencing=fencing, work_interval_ms=plan.timeout_ms / 15, work_ms=plan.timeout_ms / 60
             )
             for fault in PAUSES:
-                found = self._each(lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs)  # type: ignore[misc]
+                found = self._run_seeds(
+                    lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs
+                )  # type: ignore[misc]
                 measure = f"stale_writes_per_1000_fencing_{fencing}"
                 self._record({("fencing", measure): bounded_mean(found["stale"], 1000)}, fault)

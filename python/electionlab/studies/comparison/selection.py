@@ -89,7 +89,7 @@ def trial(
     cluster.run(until=end_ms)
     metrics = cluster.metrics
     effects = sum(entry["effective"] for entry in cluster.fault_report["actions"].values())
-    splits = _broken(cluster, "one_leader_at_a_time")
+    splits = _count_violations(cluster, "one_leader_at_a_time")
     end_faults(cluster)
     found = bool(cluster.run_until_leader(patience_ms, agreed=True))
     recovered = cluster.now - end_ms if found else patience_ms
@@ -100,7 +100,7 @@ def trial(
     return {
         "two_share": metrics["split_brain_ms"] / elapsed_ms,
         "splits": splits,
-        "one_epoch": _broken(cluster, "one_leader_per_epoch") > 0,
+        "one_epoch": _count_violations(cluster, "one_leader_per_epoch") > 0,
         "recovered_ms": recovered,
         "recovered_ms_censored": not found,
         "agreed_share": 1 - metrics["no_agreed_leader_ms"] / elapsed_ms,
@@ -116,11 +116,11 @@ def trial(
     }
 
 
-def _broken(cluster: Cluster, invariant: str) -> int:
+def _count_violations(cluster: Cluster, invariant: str) -> int:
     return sum(violation["invariant"] == invariant for violation in cluster.violations)
 
 
-def _jain(counts: Sequence[float]) -> float:
+def _jain_index(counts: Sequence[float]) -> float:
     """Jain's fairness index: 1 if all n nodes led equally often, and 1/n if only one led."""
     total = sum(counts)
     return total**2 / (len(counts) * sum(c * c for c in counts)) if total else math.nan
@@ -152,7 +152,7 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
         ("stability", "unexplained_changes_per_h"): rate(found["unexplained"], hours),
         ("stability", "leader_changes_per_h"): rate(found["changes"], hours),
         ("stability", "false_elections_per_h"): rate(found["false_elections"], hours),
-        ("fairness", "jain_index"): Estimate(_jain(led), math.nan, math.nan, runs, 0),
+        ("fairness", "jain_index"): Estimate(_jain_index(led), math.nan, math.nan, runs, 0),
         ("performance", "messages_per_s"): estimate_column(found, "sent_per_s", "mean"),
     }
 
@@ -313,7 +313,7 @@ def requirements(
         for number, (name, fault_arguments) in enumerate(by_fault.items()):
             columns[name] = for_each_seed(
                 lambda run, t=fault_arguments: trial(  # type: ignore[misc]
-                    protocol, _merged(own, t(run)), links, end_ms, patience_ms, run
+                    protocol, _merge_arguments(own, t(run)), links, end_ms, patience_ms, run
                 ),
                 runs,
                 seed=seed,
@@ -341,7 +341,9 @@ def requirements(
     return Requirements(protocol, figures, effects)
 
 
-def _merged(own: Mapping[str, Any], fault_arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+def _merge_arguments(
+    own: Mapping[str, Any], fault_arguments: Mapping[str, Any]
+) -> Mapping[str, Any]:
     """Merges the caller's `Cluster` arguments (``own``) with those that set up a fault.
 
     If both set the same argument, the fault's value is used.

@@ -27,7 +27,7 @@ NODES = 5
 # For each protocol, a function from a timeout `t` in ms to the protocol's options. With these
 # options, a leader sends a heartbeat about every t/3 ms and is suspected after about t ms of
 # silence. Protocols that are not listed keep their defaults.
-_COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
+_COMPARABLE_OPTIONS: dict[str, Callable[[float], dict[str, Any]]] = {
     "raft": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "bully": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
     "ring": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -77,7 +77,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"poll_interval_ms": 0.0}}
 # These ring algorithms run on FIFO links, because their papers assume that messages arrive in
 # order.
-_FIFO = ("le_lann", "franklin", "peterson")
+_FIFO_PROTOCOLS = ("le_lann", "franklin", "peterson")
 
 
 @explained
@@ -97,7 +97,7 @@ def comparable(
         ValueError: There is no such protocol, or the number is out of range.
     """
     t = real_number("timeout_ms", timeout_ms, above=0)
-    timeouts = _COMPARABLE[name](t) if name in _COMPARABLE else {}
+    timeouts = _COMPARABLE_OPTIONS[name](t) if name in _COMPARABLE_OPTIONS else {}
     return make_protocol(name, nodes, timeouts | options)
 
 
@@ -144,7 +144,9 @@ class Subject:
     @property
     def network(self) -> Network:
         """The network settings for all runs of this protocol."""
-        return Network(one_way_delay_ms=DELAY_MS, fifo=True if self.name in _FIFO else None)
+        return Network(
+            one_way_delay_ms=DELAY_MS, fifo=True if self.name in _FIFO_PROTOCOLS else None
+        )
 
 
 def labels_of(protocol: Protocol | UserProtocol) -> Sequence[Label]:

@@ -60,7 +60,7 @@ DEFAULT_VALUES: dict[str, tuple[float, ...]] = {
 JITTERY = Network(one_way_delay_ms=lognormal(20.0, 1.0), loss_probability=0.02)
 
 
-def _line(
+def _summarise_trials(
     detector: str, value: float, table: Mapping[str, Any], observe_ms: float, horizon_ms: float
 ) -> dict[str, Any]:
     mistakes = np.asarray(table["mistakes"])
@@ -294,7 +294,9 @@ def detector_curve(
         )
         lines += [
             {
-                **_line(name, value, complete(point), experiment.observe_ms, experiment.horizon_ms),
+                **_summarise_trials(
+                    name, value, complete(point), experiment.observe_ms, experiment.horizon_ms
+                ),
                 "seed": seed,
             }
             for value, point in zip(tried, found, strict=True)

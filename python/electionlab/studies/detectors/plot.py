@@ -93,10 +93,10 @@ def draw_detector_curve(
         title += f"\n(detection time is a lower bound for {bounds} of {len(curve.figures)} points)"
     charts.set_log_scale(ax, "x", curve.figures["detection_ms"])
     ax.set_yscale("log")
-    ax.set_ylim(_lowest(curve) / 5)
+    ax.set_ylim(_lowest_rate(curve) / 5)
     charts.label_axes(ax, "mean detection time of a crash (ms)", "mistakes per second (1 / T_MR)")
     charts.show_legend(ax, entries)
-    charts.write_heading(ax, title, _about(curve))
+    charts.write_heading(ax, title, _caption(curve))
     return ax
 
 
@@ -107,7 +107,7 @@ def _draw_lower_bounds(ax: Axes, x: Any, y: Any, colour: str) -> None:
         ax.plot(time, rate, **look)
 
 
-def _lowest(curve: DetectorCurve) -> float:
+def _lowest_rate(curve: DetectorCurve) -> float:
     """Returns the smallest positive false alarm rate, which is used to scale the y axis.
 
     The upper confidence limits of the rates count too.
@@ -134,7 +134,7 @@ def _draw_closed_form(ax: Axes, curve: DetectorCurve, entries: list[tuple[Artist
         entries.append((handle, "NFD-S, closed form"))
 
 
-def _about(curve: DetectorCurve) -> str:
+def _caption(curve: DetectorCurve) -> str:
     lines = curve.figures
     n = curve.network
     trials = int(lines["trials"].max())

@@ -141,7 +141,7 @@ class Published:
         return 1.36 / math.sqrt(self.trials)
 
 
-_PERCENT = {
+_QUANTILE_COLUMNS = {
     "p1": 0.01, "p5": 0.05, "p10": 0.1, "p25": 0.25, "p50": 0.5, "p75": 0.75, "p90": 0.9,
     "p95": 0.95, "p99": 0.99, "p999": 0.999,
 }  # fmt: skip
@@ -167,7 +167,7 @@ def published() -> dict[str, Published]:
             mean_ms=float(row["mean"]),
             min_ms=float(row["min"]),
             max_ms=float(row["max"]),
-            quantiles_ms={p: float(row[c]) for c, p in _PERCENT.items() if p <= mass},
+            quantiles_ms={p: float(row[c]) for c, p in _QUANTILE_COLUMNS.items() if p <= mass},
         )
     return curves
 
@@ -412,7 +412,7 @@ class Fig16:
         cells = [head, ("", "", *["sim | paper"] * 4, "found", "", "5 %")]
         for line in self.summary().to_dict("records"):
             pairs = [
-                f"{_simulated_text(line, m)} | {_number(line[f'published_{m}_ms'])}"
+                f"{_simulated_text(line, m)} | {_format_ms(line[f'published_{m}_ms'])}"
                 for m in ("mean", "p50", "p99", "max")
             ]
             share = f"{100 * line['censored']:.1f} %" if line["censored"] else "0"
@@ -459,8 +459,8 @@ def _statistics(times: npt.NDArray[np.float64], horizon_ms: float) -> dict[str, 
 
 
 def _simulated_text(line: Mapping[Any, Any], statistic: str) -> str:
-    return ("> " if line[f"{statistic}_at_least"] else "") + _number(line[f"{statistic}_ms"])
+    return ("> " if line[f"{statistic}_at_least"] else "") + _format_ms(line[f"{statistic}_ms"])
 
 
-def _number(value: float) -> str:
+def _format_ms(value: float) -> str:
     return "-" if math.isnan(value) else f"{value:,.1f}"

@@ -70,12 +70,12 @@ def plot_fig16(
     upper = [*panels[0], *(c for c in result.curves if c not in (*panels[0], *panels[1]))]
     # A curve that appears in both panels gets the same colour and marker in both.
     styles = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
-    _draw(top, result, known, {c: styles[c] for c in upper})
-    _draw(bottom, result, known, {c: styles[c] for c in panels[1]})
+    _draw_panel(top, result, known, {c: styles[c] for c in upper})
+    _draw_panel(bottom, result, known, {c: styles[c] for c in panels[1]})
     return top, bottom
 
 
-def _message(result: Fig16, curves: Sequence[str]) -> str:
+def _panel_title(result: Fig16, curves: Sequence[str]) -> str:
     medians = sorted(
         (float(np.median(np.where(np.isnan(times), np.inf, times))), curve)
         for curve, times in result.downtime_ms.items()
@@ -92,7 +92,7 @@ def _message(result: Fig16, curves: Sequence[str]) -> str:
     return f"The median downtime is {', but '.join(parts)}"
 
 
-def _about(result: Fig16) -> str:
+def _caption(result: Fig16) -> str:
     counts = sorted({len(times) for times in result.downtime_ms.values()})
     trials = " or ".join(f"{count:,}" for count in counts)
     return (
@@ -101,7 +101,7 @@ def _about(result: Fig16) -> str:
     )
 
 
-def _draw(
+def _draw_panel(
     ax: Axes, result: Fig16, known: Mapping[str, Published], styles: Mapping[str, int]
 ) -> None:
     entries: list[tuple[Line2D, str]] = []
@@ -152,4 +152,4 @@ def _draw(
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
     ax.set_axisbelow(True)
-    style.write_title(ax, _message(result, list(styles)), _about(result))
+    style.write_title(ax, _panel_title(result, list(styles)), _caption(result))

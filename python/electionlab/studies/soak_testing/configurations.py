@@ -26,12 +26,12 @@ class Configuration(NamedTuple):
     one_leader_at_a_time: bool = False
 
 
-def _with(cls: Callable[..., Any], **options: Any) -> Callable[[int], Protocol]:
+def _with_options(cls: Callable[..., Any], **options: Any) -> Callable[[int], Protocol]:
     return lambda nodes: cls(nodes, **options)
 
 
 #: The default timings of Kubernetes' leader election, divided by five.
-_SHORT = {
+_SHORT_KUBERNETES_TIMINGS = {
     "lease_duration_ms": 3000, "renew_deadline_ms": 2000, "retry_period_ms": 400,
     "request_timeout_ms": 1000,
 }  # fmt: skip
@@ -40,14 +40,18 @@ _NO_WAIT = (*DISK, "pause", "slow node", "slow disk", "clock drift", "early time
 CONFIGURATIONS: dict[str, Configuration] = {
     "raft, as in the paper": Configuration(catalog.Raft),
     "raft, PreVote and CheckQuorum": Configuration(
-        _with(catalog.Raft, pre_vote=True, check_quorum=True)
+        _with_options(catalog.Raft, pre_vote=True, check_quorum=True)
     ),
-    "raft, leases": Configuration(_with(catalog.Raft, reads="lease", leader_stickiness=True)),
+    "raft, leases": Configuration(
+        _with_options(catalog.Raft, reads="lease", leader_stickiness=True)
+    ),
     "raft_log, PreVote and CheckQuorum": Configuration(
-        _with(catalog.RaftLog, pre_vote=True, check_quorum=True)
+        _with_options(catalog.RaftLog, pre_vote=True, check_quorum=True)
     ),
     "raft_log, leases and snapshots": Configuration(
-        _with(catalog.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
+        _with_options(
+            catalog.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2
+        )
     ),
     "multi_paxos": Configuration(catalog.MultiPaxos),
     "viewstamped": Configuration(catalog.Viewstamped),
@@ -55,16 +59,19 @@ CONFIGURATIONS: dict[str, Configuration] = {
     "paxos": Configuration(catalog.Paxos),
     "lease, every fault": Configuration(catalog.Lease),
     "lease, one at a time": Configuration(catalog.Lease, _NO_WAIT, one_leader_at_a_time=True),
-    "etcd_recipe": Configuration(_with(catalog.EtcdRecipe, session_ttl_ms=2000)),
-    "kubernetes_lease, as by default": Configuration(_with(catalog.KubernetesLease, **_SHORT)),
+    "etcd_recipe": Configuration(_with_options(catalog.EtcdRecipe, session_ttl_ms=2000)),
+    "kubernetes_lease, as by default": Configuration(
+        _with_options(catalog.KubernetesLease, **_SHORT_KUBERNETES_TIMINGS)
+    ),
     "kubernetes_lease, ReleaseOnCancel": Configuration(
-        _with(catalog.KubernetesLease, release_on_cancel=True, **_SHORT)
+        _with_options(catalog.KubernetesLease, release_on_cancel=True, **_SHORT_KUBERNETES_TIMINGS)
     ),
     "zk_recipe": Configuration(catalog.ZkRecipe),
     "zk_lock, Kafka": Configuration(catalog.ZkLock),
-    "zk_lock, YARN": Configuration(_with(catalog.ZkLock, flavour="yarn")),
+    "zk_lock, YARN": Configuration(_with_options(catalog.ZkLock, flavour="yarn")),
     "zk_lock, YARN that gives up": Configuration(
-        _with(catalog.ZkLock, flavour="yarn", unfenced="gives_up"), one_leader_at_a_time=True
+        _with_options(catalog.ZkLock, flavour="yarn", unfenced="gives_up"),
+        one_leader_at_a_time=True,
     ),
     "invitation": Configuration(catalog.Invitation),
     "garcia_molina": Configuration(catalog.GarciaMolina),

@@ -119,7 +119,7 @@ def _isolate(draw: _Draw) -> FaultAndRepair:
     return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
 
 
-def _link(draw: _Draw, **settings: Any) -> FaultAndRepair:
+def _change_link(draw: _Draw, **settings: Any) -> FaultAndRepair:
     ends: tuple[Any, ...] = () if draw.random.random() < 0.3 else draw.two()
     both = draw.random.random() < 0.5
     made = [
@@ -128,25 +128,27 @@ def _link(draw: _Draw, **settings: Any) -> FaultAndRepair:
     return made[0], made[1]
 
 
-def _loss(draw: _Draw) -> FaultAndRepair:
-    return _link(draw, loss_probability=draw.random.choice([0.05, 0.3, 0.7]))
+def _lose_messages(draw: _Draw) -> FaultAndRepair:
+    return _change_link(draw, loss_probability=draw.random.choice([0.05, 0.3, 0.7]))
 
 
-def _late(draw: _Draw) -> FaultAndRepair:
-    return _link(draw, one_way_delay_ms=(5.0, draw.span(20, 0.6 * LATE_MS)))
+def _delay_messages(draw: _Draw) -> FaultAndRepair:
+    return _change_link(draw, one_way_delay_ms=(5.0, draw.span(20, 0.6 * LATE_MS)))
 
 
-def _copies(draw: _Draw) -> FaultAndRepair:
+def _duplicate_messages(draw: _Draw) -> FaultAndRepair:
     late = (0.0, draw.span(20, 0.4 * LATE_MS))
-    return _link(draw, duplicate_probability=0.5, reorder_probability=0.3, reorder_delay_ms=late)
+    return _change_link(
+        draw, duplicate_probability=0.5, reorder_probability=0.3, reorder_delay_ms=late
+    )
 
 
-def _slow(draw: _Draw) -> FaultAndRepair:
+def _slow_node(draw: _Draw) -> FaultAndRepair:
     node = draw.node()
     return actions.slow(node, draw.span(0.1, 100)), actions.slow(node, 0)
 
 
-def _disk(draw: _Draw) -> FaultAndRepair:
+def _slow_disk(draw: _Draw) -> FaultAndRepair:
     node = draw.node()
     return actions.set_disk(node, draw.span(0.1, 100)), actions.set_disk(node, 0)
 
@@ -156,7 +158,7 @@ def _step_clock(draw: _Draw) -> FaultAndRepair:
     return actions.set_clock(draw.node(), offset_ms=step), None
 
 
-def _drift(draw: _Draw) -> FaultAndRepair:
+def _drift_clock(draw: _Draw) -> FaultAndRepair:
     node, rate = draw.node(), draw.random.choice([-1, 1]) * draw.span(100, 300_000)
     return actions.set_clock(node, drift_ppm=rate), actions.set_clock(node, drift_ppm=0)
 
@@ -179,7 +181,7 @@ def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
     return actions.command(node or draw.someone(), command["name"], **fields), None
 
 
-def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
+def _client_commands(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
     """Yields (time, action) pairs that send client commands to the leader.
 
     The commands keep the replicated log changing while the faults happen.
@@ -200,13 +202,13 @@ KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
     "partition": _partition,
     "one-way cut": _cut,
     "isolation": _isolate,
-    "loss": _loss,
-    "late messages": _late,
-    "copies": _copies,
-    "slow node": _slow,
-    "slow disk": _disk,
+    "loss": _lose_messages,
+    "late messages": _delay_messages,
+    "copies": _duplicate_messages,
+    "slow node": _slow_node,
+    "slow disk": _slow_disk,
     "clock step": _step_clock,
-    "clock drift": _drift,
+    "clock drift": _drift_clock,
     "early timer": _early_timer,
     "command": _command,
 }
@@ -216,10 +218,10 @@ KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
 #: state from a majority of the nodes. A fault schedule for these protocols therefore crashes only
 #: one node at a time, and leaves out the faults that could block the recovery.
 DISKLESS = ("viewstamped",)
-_HARMLESS = ("clock step", "command", "early timer")
+_HARMLESS_FAULTS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
 #: Faults that need at least two nodes.
-_BETWEEN = ("partition", "one-way cut", "isolation", "loss", "late messages", "copies")
+_FAULTS_BETWEEN_NODES = ("partition", "one-way cut", "isolation", "loss", "late messages", "copies")
 
 
 def fault_schedule(
@@ -243,7 +245,7 @@ def fault_schedule(
         seed: The seed of the schedule.
     """
     draw = _Draw(protocol, actors, seed)
-    absent = {*(_BETWEEN if len(actors) == 1 else ())}
+    absent = {*(_FAULTS_BETWEEN_NODES if len(actors) == 1 else ())}
     absent |= {"early timer"} if not draw.timers else set()
     absent |= {"command"} if not draw.commands and draw.own_command is None else set()
     possible = [kind for kind in kinds if kind not in absent]
@@ -252,7 +254,7 @@ def fault_schedule(
     chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
     diskless = protocol.name in DISKLESS and "crash" in chosen
     if diskless:
-        harmless = {*_HARMLESS, *(("crash",) if len(actors) > 2 else ())}
+        harmless = {*_HARMLESS_FAULTS, *(("crash",) if len(actors) > 2 else ())}
         chosen = [kind for kind in chosen if kind in harmless]
     found: list[tuple[float, Action]] = []
     now = 0.0
@@ -271,7 +273,7 @@ def fault_schedule(
         found.append((end_ms - draw.span(1, 3000), Action(lasting)))
     has_log = isinstance(protocol, Protocol) and protocol.name == "raft_log"
     if (has_log or draw.own_command is not None) and "command" in kinds:
-        found += _clients(draw, end_ms)
+        found += _client_commands(draw, end_ms)
     found.sort(key=lambda entry: entry[0], reverse=True)
     return [actions.at(round(at, 3), action) for at, action in found if at < end_ms]
 

@@ -29,47 +29,47 @@ Options = Mapping[str, Any]
 DISK = ("lost disk",)
 
 
-def _top(value: Any) -> float:
+def _upper_end(value: Any) -> float:
     return float(value[1] if isinstance(value, (list, tuple)) else value)
 
 
-def _raft(o: Options, n: int, faults_ms: float) -> float:
+def _raft_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     timeouts = [o["election_timeout_ms"], *o["candidate_timeout_ms"]]
     # Neither a distribution nor a policy of the user's own has a known longest timeout.
     if any(isinstance(each, dict) for each in timeouts) or not isinstance(o["timeout_policy"], str):
         return DEFAULT_BOUND_MS
-    return 20 * max(map(_top, timeouts))
+    return 20 * max(map(_upper_end, timeouts))
 
 
-def _bully(o: Options, n: int, faults_ms: float) -> float:
+def _bully_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     longest = max(o["leader_timeout_ms"], o["coordinator_timeout_ms"])
     return float(longest + o["answer_timeout_ms"] + 2 * D)
 
 
-def _ring(o: Options, n: int, faults_ms: float) -> float:
+def _ring_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     k, once = o["ack_timeout_ms"], n * D
     silence = max(o["leader_timeout_ms"], n * k)
     return float(D + max(2 * once + silence, o["round_timeout_ms"], 2 * n * k) + 2 * once)
 
 
-def _garcia_molina(o: Options, n: int, faults_ms: float) -> float:
+def _garcia_molina_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     waits = o["coordinator_timeout_ms"] + o["answer_timeout_ms"]
     return float(D + 2 * (waits + n * o["answer_timeout_ms"] + 6 * D * (n - 1)))
 
 
-def _invitation(o: Options, n: int, faults_ms: float) -> float:
+def _invitation_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     a, p, w = o["answer_timeout_ms"], o["check_interval_ms"], o["invitation_timeout_ms"]
     wait = max(D + o["coordinator_timeout_ms"] + a, a + n * o["merge_delay_ms"])
     return float(a + wait + 4 * (p + 2 * a + w))
 
 
-def _multi_paxos(o: Options, n: int, faults_ms: float) -> float:
+def _multi_paxos_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     low, high = o["failure_timeout_ms"]
     patience = high if o["patience"] == "random" else low + n * o["rank_step_ms"]
     return float(patience + 6 * D)
 
 
-def _viewstamped(o: Options, n: int, faults_ms: float) -> float:
+def _viewstamped_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     return float(o["primary_timeout_ms"] + 5 * D + 4 * o["view_change_timeout_ms"])
 
 
@@ -87,45 +87,45 @@ def _ahead_of_the_leader(cluster: Cluster) -> bool:
     return bool(others) and all(node.epoch > leaders[0].epoch for node in others)
 
 
-def _zab(o: Options, n: int, faults_ms: float) -> float:
+def _zab_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     tick = o["tick_time_ms"]
     low, high = o["min_notification_interval_ms"], o["max_notification_interval_ms"]
     election = 2 * low + o["finalize_wait_ms"] + o["connect_retry_ms"] + 9 * D
     return float(D + (o["sync_limit"] + o["init_limit"]) * tick + high + 2 * election)
 
 
-def _lease(o: Options, n: int, faults_ms: float) -> float:
-    return float(o["lease_ttl_ms"] + _top(o["retry_interval_ms"]) + 3 * D)
+def _lease_bound_ms(o: Options, n: int, faults_ms: float) -> float:
+    return float(o["lease_ttl_ms"] + _upper_end(o["retry_interval_ms"]) + 3 * D)
 
 
-def _kubernetes(o: Options, n: int, faults_ms: float) -> float:
+def _kubernetes_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     wait = o["retry_period_ms"] * (1 + o["jitter_percent"] / 100)
     return float(o["lease_duration_ms"] + 3 * wait + 12 * D)
 
 
-def _etcd(o: Options, n: int, faults_ms: float) -> float:
+def _etcd_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     service = o["session_ttl_ms"] + o["promote_extend_ms"] + o["server_poll_ms"]
     return float(service + o["watch_check_ms"] + 4 * D)
 
 
-def _zk_recipe(o: Options, n: int, faults_ms: float) -> float:
+def _zk_recipe_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + o["poll_interval_ms"] + 9 * D)
 
 
-def _zk_lock(o: Options, n: int, faults_ms: float) -> float:
+def _zk_lock_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     yarn = o["fence_timeout_ms"] + o["rejoin_delay_ms"] if o["flavour"] == "yarn" else 0
     return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + yarn + 18 * D)
 
 
-def _heartbeat(o: Options, n: int, faults_ms: float) -> float:
+def _heartbeat_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     return float(o["heartbeat_interval_ms"] + o["timeout_ms"] + 2 * D)
 
 
-def _swim(o: Options, n: int, faults_ms: float) -> float:
+def _swim_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     return float(2 * (n - 1) * o["period_ms"] + o["suspicion_timeout_ms"])
 
 
-def _omega(o: Options, n: int, faults_ms: float) -> float:
+def _omega_bound_ms(o: Options, n: int, faults_ms: float) -> float:
     # The Omega detector's timeout starts at t and grows by s after each false suspicion. Each false
     # suspicion takes a whole timeout, so only a limited number of them fit into `faults_ms`. The
     # square root below is the largest timeout that can result.
@@ -133,8 +133,8 @@ def _omega(o: Options, n: int, faults_ms: float) -> float:
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
 
-def _paxos(o: Options, n: int, faults_ms: float) -> float:
-    return float(_top(o["propose_after_ms"]) + 20 * _top(o["backoff_ms"]))
+def _paxos_bound_ms(o: Options, n: int, faults_ms: float) -> float:
+    return float(_upper_end(o["propose_after_ms"]) + 20 * _upper_end(o["backoff_ms"]))
 
 
 class Guarantee(NamedTuple):
@@ -154,30 +154,30 @@ class Guarantee(NamedTuple):
 
 
 GUARANTEES: dict[str, Guarantee] = {
-    "raft": Guarantee(_raft),
-    "raft_log": Guarantee(_raft),
-    "bully": Guarantee(_bully, ()),
-    "ring": Guarantee(_ring, ()),
+    "raft": Guarantee(_raft_bound_ms),
+    "raft_log": Guarantee(_raft_bound_ms),
+    "bully": Guarantee(_bully_bound_ms, ()),
+    "ring": Guarantee(_ring_bound_ms, ()),
     "garcia_molina": Guarantee(
-        _garcia_molina,
+        _garcia_molina_bound_ms,
         (
             *DISK, "pause", "partition", "one-way cut", "isolation", "loss", "late messages",
             "copies", "slow node", "slow disk", "clock drift", "early timer",
         ),
     ),
-    "invitation": Guarantee(_invitation),
-    "multi_paxos": Guarantee(_multi_paxos),
-    "viewstamped": Guarantee(_viewstamped),
-    "zab": Guarantee(_zab, known_limit=_ahead_of_the_leader),
-    "lease": Guarantee(_lease),
-    "kubernetes_lease": Guarantee(_kubernetes),
-    "etcd_recipe": Guarantee(_etcd),
-    "zk_recipe": Guarantee(_zk_recipe),
-    "zk_lock": Guarantee(_zk_lock),
-    "heartbeat_election": Guarantee(_heartbeat, ()),
-    "swim": Guarantee(_swim),
-    "omega": Guarantee(_omega),
-    "paxos": Guarantee(_paxos),
+    "invitation": Guarantee(_invitation_bound_ms),
+    "multi_paxos": Guarantee(_multi_paxos_bound_ms),
+    "viewstamped": Guarantee(_viewstamped_bound_ms),
+    "zab": Guarantee(_zab_bound_ms, known_limit=_ahead_of_the_leader),
+    "lease": Guarantee(_lease_bound_ms),
+    "kubernetes_lease": Guarantee(_kubernetes_bound_ms),
+    "etcd_recipe": Guarantee(_etcd_bound_ms),
+    "zk_recipe": Guarantee(_zk_recipe_bound_ms),
+    "zk_lock": Guarantee(_zk_lock_bound_ms),
+    "heartbeat_election": Guarantee(_heartbeat_bound_ms, ()),
+    "swim": Guarantee(_swim_bound_ms),
+    "omega": Guarantee(_omega_bound_ms),
+    "paxos": Guarantee(_paxos_bound_ms),
 }  # fmt: skip
 
 

@@ -65,7 +65,7 @@ MAX_BATCH = 20
 _FAULTS_PER_RUN = 5000
 
 #: Maps each kind of action that counts as a fault to its name in the soak test's report.
-_INJECTED = {
+_FAULT_NOUNS = {
     "crash": "crashes", "pause": "pauses", "partition": "partitions", "cut": "cuts",
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
@@ -74,7 +74,7 @@ _INJECTED = {
 #: repair faults, so the engine's counters would count repairs as faults. The soak test counts the
 #: entries in its own fault schedule instead. The result is exact, because these actions always take
 #: effect.
-_SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
+_SETTING_ACTIONS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
 AnyProtocol = Protocol | UserProtocol
@@ -122,9 +122,9 @@ class _Schedule:
         return self.faults_ms + (LATE_MS if late else 0)
 
     @cached_property
-    def _settings(self) -> Counter[str]:
+    def _count_setting_actions(self) -> Counter[str]:
         kinds = (fault["do"]["action"] for fault in self.faults if not restores(fault["do"]))
-        return Counter(_INJECTED[kind] for kind in kinds if kind in _SETTINGS)
+        return Counter(_FAULT_NOUNS[kind] for kind in kinds if kind in _SETTING_ACTIONS)
 
     def cluster(self, trial: int, *, record: bool = False) -> Cluster:
         """Returns the cluster at the start of one run."""
@@ -144,10 +144,10 @@ class _Schedule:
         """Runs a fresh cluster through the faults and the recovery."""
         # Stop just before the final repairs, so that the report does not count them as faults.
         cluster.run(until=self.faults_ms - 1e-6)
-        report, faults = cluster.fault_report, self._settings.copy()
+        report, faults = cluster.fault_report, self._count_setting_actions.copy()
         for kind, counts in report["actions"].items():
-            if kind in _INJECTED and kind not in _SETTINGS:
-                faults[_INJECTED[kind]] = counts["effective"]
+            if kind in _FAULT_NOUNS and kind not in _SETTING_ACTIONS:
+                faults[_FAULT_NOUNS[kind]] = counts["effective"]
         faults["lost disks"] = report["disks_lost"]
         cluster.run(until=self.quiet_ms)
         broken, agreed_ms = "agreement", 0.0
@@ -274,8 +274,8 @@ class Failure:
         given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
         lines = [
             f"# A soak found that this breaks {self.broken}.",
-            f"cluster {protocol.name} {_entries(given)}",
-            *(f"at {_entries(action)}" for action in schedule.actions),
+            f"cluster {protocol.name} {_format_entries(given)}",
+            *(f"at {_format_entries(action)}" for action in schedule.actions),
             f"run until_ms={schedule.quiet_ms}",
             f"run agreement within_ms={schedule.bound_ms}",
             f"run until_ms={self.cluster.now}",
@@ -284,7 +284,7 @@ class Failure:
         ]
         return run_scenario("\n".join([*lines, "----", ""]))
 
-    def _figure(self) -> str | dict[str, Any]:
+    def _json_entry(self) -> str | dict[str, Any]:
         if self._needs_code:
             return {"broken": self.broken, "faults": [dict(fault) for fault in self.faults]}
         return self.scenario
@@ -301,7 +301,7 @@ class Failure:
             (folder / f"{name}.scenario").write_text(self.scenario, encoding="utf-8", newline="\n")
 
 
-def _entries(given: Mapping[str, Any]) -> str:
+def _format_entries(given: Mapping[str, Any]) -> str:
     return " ".join(
         f"{name}={json.dumps(value)}"
         for name, value in given.items()
@@ -344,13 +344,13 @@ class Soak:
         ``broken`` and ``faults`` instead.
         """
         values = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
-        return values | {"failures": [failure._figure() for failure in self.failures]}
+        return values | {"failures": [failure._json_entry() for failure in self.failures]}
 
     def __str__(self) -> str:
         kinds = ", ".join(f"{count:,} {name}" for name, count in self.faults.items() if count)
         return (
-            f"{_total(self.faults):,} faults in {self.hours:,.1f} simulated hours ({kinds}); "
-            f"{self.broken:,} of {self.runs:,} runs failed; agreement took at most "
+            f"{_count_faults(self.faults):,} faults in {self.hours:,.1f} simulated hours "
+            f"({kinds}); {self.broken:,} of {self.runs:,} runs failed; agreement took at most "
             f"{self.agreed_ms:,.0f} ms ({self.bound_ms:,.0f} allowed)"
         ) + (f"; {self.limited:,} did not agree because of a known limit" if self.limited else "")
 
@@ -368,11 +368,11 @@ def _leader_of(protocol: AnyProtocol, rank: int) -> Label | None:
     return node
 
 
-def _total(faults: Mapping[str, int]) -> int:
+def _count_faults(faults: Mapping[str, int]) -> int:
     return sum(count for name, count in faults.items() if name != "lost disks")
 
 
-def _spared(protocol: AnyProtocol) -> Sequence[str]:
+def _untolerated_faults(protocol: AnyProtocol) -> Sequence[str]:
     """Returns the kinds of fault that a protocol does not claim to tolerate."""
     known = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
     own = protocol.untolerated if isinstance(protocol, UserProtocol) else ()
@@ -394,7 +394,7 @@ def _schedules(
         actors = Cluster(protocol, seed=0, record=False).labels
         bound_ms = within_ms or agreement_ms(protocol, FAULTS_MS)
         faults_ms = max(FAULTS_MS, 1.5 * bound_ms)
-        spared = _spared(protocol)
+        spared = _untolerated_faults(protocol)
         chosen = kinds or [kind for kind in KINDS if kind not in spared]
         yield _Schedule(
             protocol,
@@ -409,7 +409,7 @@ def _schedules(
         )
 
 
-def _play(
+def _play_schedules(
     schedules: Iterator[_Schedule],
     wanted: int,
     max_failures: int,
@@ -418,13 +418,13 @@ def _play(
 ) -> Soak:
     """Runs fault schedules until the wanted number of faults has been injected."""
     each = max(1, min(MAX_RUNS, wanted // _FAULTS_PER_RUN))
-    faults = Counter(dict.fromkeys((*_INJECTED.values(), "lost disks"), 0))
+    faults = Counter(dict.fromkeys((*_FAULT_NOUNS.values(), "lost disks"), 0))
     failures: list[Failure] = []
     runs = broken = limited = 0
     hours = agreed_ms = bound_ms = 0.0
     with system.thread_pool(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
-        while (injected := _total(faults)) < wanted:
+        while (injected := _count_faults(faults)) < wanted:
             if not injected and runs >= MAX_BATCH * each:
                 raise ValueError("kinds: none of these faults has any effect on this cluster")
             on_progress(injected, wanted)
@@ -506,7 +506,7 @@ def soak(
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )
     with counted(progress, "fault") as on_progress:
-        found = _play(schedules, wanted, max_failures, threads, on_progress)
+        found = _play_schedules(schedules, wanted, max_failures, threads, on_progress)
     if folder is not None:
         for failure in found.failures:
             failure._save(folder)
