@@ -333,7 +333,7 @@ def _audit(path: Path) -> None:
     audit = el.audit(path)
     for text in (str(audit), str(audit.trace)):
         assert text.replace("\n", "").isprintable(), ascii(text)
-    json.dumps(audit.summary(), allow_nan=False)
+    json.dumps(audit.to_dict(), allow_nan=False)
     audit.trace.columns  # noqa: B018
 
 

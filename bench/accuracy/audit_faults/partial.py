@@ -78,8 +78,8 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
     Causes are compared with the injected faults. Leaders are compared with the complete logs,
     because the recorded truth lacks those that lasted only a moment.
     """
-    real = {change.term: change.summary() for change in whole.changes if change.term}
-    found = {change.term: change.summary() for change in part.changes if change.term}
+    real = {change.term: change.to_dict() for change in whole.changes if change.term}
+    found = {change.term: change.to_dict() for change in part.changes if change.term}
     names = {alias: member.name for member in whole.members for alias in (member.name, member.id)}
     for loss in (change for change in part.changes if not change.term):
         # An entry without a term stands for the nearest change that ended the same member's term,
@@ -92,9 +92,9 @@ def judge(truth: Record, whole: Audit, part: Audit) -> Iterator[tuple[str, str, 
             and not (change.term in found and found[change.term]["from"])
         ]
         if not free:
-            yield "none", "wrong leader", describe([loss.summary()])
+            yield "none", "wrong leader", describe([loss.to_dict()])
         elif term := min(free, key=lambda change: abs(change.at - loss.at)).term:
-            found[term] = loss.summary() | {"term": term}
+            found[term] = loss.to_dict() | {"term": term}
     for term in sorted(real | found):
         entry, fault = found.get(term), fault_of(truth, term)
         if entry and term not in real:

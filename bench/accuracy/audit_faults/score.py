@@ -189,7 +189,7 @@ def describe(entries: Iterable[Record]) -> str:
 def score(folder: Path) -> list[Finding]:
     """Audits the logs of one capture, with no options, and judges the result."""
     truth = json.loads((folder / "truth.json").read_text(encoding="utf-8"))
-    return list(judge(truth, audit(sorted(folder.glob("member*"))).summary()["changes"]))
+    return list(judge(truth, audit(sorted(folder.glob("member*"))).to_dict()["changes"]))
 
 
 def table(

@@ -84,7 +84,7 @@ def audit(
         output.write_file("debugger", debugger, result.to_debugger)
     output.write_table(csv, result.to_frame)
     if as_json:
-        output.print_json(result.summary())
+        output.print_json(result.to_dict())
     else:
         output.print_lines(str(result))
     if result.doubt == NOTHING_READ and not result.lease_losses:

@@ -64,7 +64,7 @@ def conform(
     if html is not None:
         write_file("html", html, result.to_html)
     if as_json:
-        print_json(result.summary())
+        print_json(result.to_dict())
     else:
         print_lines(str(result))
     raise typer.Exit({"valid": 0, "invalid": 1, "unknown": 3}[result.verdict])

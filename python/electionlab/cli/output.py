@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import io
 import json
-import math
 import os
 import sys
 from collections.abc import Callable, Mapping
@@ -16,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec
 import typer
 
 from electionlab._util import system
+from electionlab._util.json_data import json_value
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
@@ -84,20 +84,9 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
     return wrapped
 
 
-def _json_safe(value: Any) -> Any:
-    """Replaces NaN and infinity with None, because JSON has no such numbers."""
-    if isinstance(value, float) and not math.isfinite(value):
-        return None
-    if isinstance(value, Mapping):
-        return {str(key): _json_safe(item) for key, item in value.items()}
-    if isinstance(value, (list, tuple)):
-        return [_json_safe(item) for item in value]
-    return value
-
-
 def print_json(value: Any) -> None:
     """Prints a value as strictly valid JSON, with terminal control characters escaped."""
-    text = json.dumps(_json_safe(value), indent=2, ensure_ascii=False, allow_nan=False)
+    text = json.dumps(json_value(value), indent=2, ensure_ascii=False, allow_nan=False)
     if not text.replace("\n", "").isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
     echo(text)

@@ -71,7 +71,7 @@ def fig16(
     if result.curves:
         write_table(csv, result.to_frame)
     if as_json:
-        lines = result.summary().to_dict("records")
+        lines = result.table().to_dict("records")
         print_json({"model": model, "seed": seed, "unit": "ms", "curves": lines})
     else:
         typer.echo(f"Raft, 5 nodes, model {model}, seed {seed}: time without a leader\n")

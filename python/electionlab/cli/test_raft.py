@@ -103,7 +103,7 @@ def test_raft(
         )
     except (ValueError, OSError) as error:
         if as_json:
-            print_json(RaftTest(verdict="unknown", sentence=str(error)).summary() | {"html": None})
+            print_json(RaftTest(verdict="unknown", sentence=str(error)).to_dict() | {"html": None})
         raise
     if not as_json:
         print_lines(str(result))
@@ -116,7 +116,7 @@ def test_raft(
             # The verdict stands, also in a folder that is read-only.
             print_lines(f"error: {error}", err=True)
     if as_json:
-        print_json(result.summary() | {"html": page})
+        print_json(result.to_dict() | {"html": page})
     raise typer.Exit({"passed": 0, "failed": 1, "unknown": 3}[result.verdict])
 
 

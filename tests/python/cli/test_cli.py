@@ -255,7 +255,7 @@ def test_all_outputs_of_the_fig16_command_match_the_python_api() -> None:
         np.testing.assert_allclose(written, times)
     got = document(*arguments)
     assert (got["model"], got["seed"], got["unit"]) == ("fitted", 5, "ms")
-    for line, row in zip(same.summary().to_dict("records"), got["curves"], strict=True):
+    for line, row in zip(same.table().to_dict("records"), got["curves"], strict=True):
         assert row == line
 
 
@@ -263,7 +263,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
     arguments = ["study", "fig16", "--trials", "20", "--curves", "150-300"]
     got = document(*arguments, "--model", "constant")
     same = fig16.run(20, 16, "150-300", model=fig16.CONSTANT)
-    assert got["curves"][0]["mean_ms"] == same.summary()["mean_ms"][0]
+    assert got["curves"][0]["mean_ms"] == same.table()["mean_ms"][0]
     assert got["curves"][0]["mean_ms"] != document(*arguments)["curves"][0]["mean_ms"]
 
 

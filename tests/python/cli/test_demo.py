@@ -67,7 +67,7 @@ def test_a_partition_leaves_a_leader_on_each_side_and_only_raft_tells_them_apart
 
 @pytest.mark.slow
 def test_the_table_of_timeouts_shows_the_medians_of_the_run_and_of_the_paper() -> None:
-    medians = fig16.run(21, curves=["150-300"]).summary().iloc[0]
+    medians = fig16.run(21, curves=["150-300"]).table().iloc[0]
     (line,) = (line for line in demo.tell_timeouts(21, 1) if line.startswith("150-300"))
     assert line.split()[2::2] == [f"{medians['p50_ms']:.0f}", f"{medians['published_p50_ms']:.0f}"]
 

@@ -80,7 +80,7 @@ def test_every_curve_is_within_the_models_distance_of_the_paper(fitted: fig16.Fi
     (Dvoretzky, Kiefer and Wolfowitz; Massart 1990).
     """
     noise = math.sqrt(math.log(2 / 0.001) / (2 * 1000))
-    table = fitted.summary().set_index("curve")
+    table = fitted.table().set_index("curve")
     assert tuple(table.index) == fig16.CURVES
     for curve, distance in DISTANCE.items():
         assert table["ks"][curve] <= distance + noise, (curve, fitted.seed)
@@ -89,14 +89,14 @@ def test_every_curve_is_within_the_models_distance_of_the_paper(fitted: fig16.Fi
 def test_a_naive_model_is_not_close_to_the_paper() -> None:
     """A model without jitter, and with 5 ms per message and write, falls outside the band."""
     plain = fig16.Model(name="plain", one_way_delay_ms=5.0, write_delay_ms=5.0, processing_ms=0.0)
-    table = fig16.run(1000, curves=["150-155", "150-200", "12-24"], model=plain).summary()
+    table = fig16.run(1000, curves=["150-155", "150-200", "12-24"], model=plain).table()
     assert (table["ks"] > 0.2).all()
 
 
 def test_equal_timeouts_find_no_leader_within_10_s() -> None:
     result = fig16.run(1000, curves=["150-150"], horizon_ms=10_000.0)
     assert result.censored == {"150-150": 1000}
-    line = result.summary().to_dict("records")[0]
+    line = result.table().to_dict("records")[0]
     assert line["censored"] == 1.0
     assert line["ks"] == pytest.approx(0.99)  # the last quantile that is drawn
     for name in ("mean", "min", "p50", "p99", "max"):
@@ -119,7 +119,7 @@ def test_no_downtime_is_below_half_the_minimum_timeout(fitted: fig16.Fig16) -> N
 
 
 def test_mean_downtime_falls_with_more_random_or_shorter_timeouts(fitted: fig16.Fig16) -> None:
-    mean = fitted.summary().set_index("curve")["mean_ms"]
+    mean = fitted.table().set_index("curve")["mean_ms"]
     narrow = [mean[curve] for curve in fig16.TOP[:-1]]
     assert narrow == sorted(narrow, reverse=True)
     scaled = [mean[curve] for curve in fig16.BOTTOM]
@@ -176,8 +176,8 @@ def test_a_deposed_leader_falls_silent() -> None:
 # --- results --------------------------------------------------------------------------------------
 
 
-def test_summary_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
-    table = fitted.summary().set_index("curve")
+def test_table_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
+    table = fitted.table().set_index("curve")
     known = fig16.published()
     for curve, times in fitted.downtime_ms.items():
         line, beside = table.loc[curve], known[curve]

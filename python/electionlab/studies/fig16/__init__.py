@@ -4,7 +4,7 @@
     >>> result = fig16.run(trials=200, seed=16, curves=["150-300", "12-24"])
     >>> result
     Fig16(curves=150-300, 12-24; trials=200; model=fitted; seed=16)
-    >>> bool(result.summary()["mean_ms"].between(20, 250).all())
+    >>> bool(result.table()["mean_ms"].between(20, 250).all())
     True
 
 docs/validation/fig16.md explains each modelling choice, and how far the curves are from the
@@ -371,7 +371,7 @@ class Fig16:
             }
         )
 
-    def summary(self) -> pd.DataFrame:
+    def table(self) -> pd.DataFrame:
         """Compares the simulated curves with the published ones.
 
         Returns:
@@ -410,7 +410,7 @@ class Fig16:
         times = ("mean ms", "median ms", "99 % ms", "max ms")
         head = ("range ms", "trials", *times, "none", "KS", "limit")
         cells = [head, ("", "", *["sim | paper"] * 4, "found", "", "5 %")]
-        for line in self.summary().to_dict("records"):
+        for line in self.table().to_dict("records"):
             pairs = [
                 f"{_simulated_text(line, m)} | {_format_ms(line[f'published_{m}_ms'])}"
                 for m in ("mean", "p50", "p99", "max")
@@ -429,7 +429,7 @@ class Fig16:
 
     @or_plain_text
     def _repr_html_(self) -> str:
-        table = self.summary()
+        table = self.table()
         for name in _STATISTICS:
             table[f"{name}_ms"] = [_simulated_text(row, name) for row in table.to_dict("records")]
             del table[f"{name}_at_least"]

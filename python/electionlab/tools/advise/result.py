@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.json_data import json_dict
 from electionlab._util.optional import require
 from electionlab._util.text import counted, wrapped
 from electionlab._util.untrusted import shown
@@ -240,13 +241,15 @@ class Advice:
         """Returns the advice as the dict that ``--json`` prints."""
         best = self.recommended and dataclasses.asdict(self.recommended)
         observed = self.observed and {**vars(self.observed), "per_month": self.observed.per_month}
-        return {
-            **dataclasses.asdict(self),
-            "observed": observed,
-            "comparison": self.comparison,
-            "recommended": best,
-            "reason": self.reason,
-        }
+        return json_dict(
+            {
+                **dataclasses.asdict(self),
+                "observed": observed,
+                "comparison": self.comparison,
+                "recommended": best,
+                "reason": self.reason,
+            }
+        )
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per setting.
@@ -272,7 +275,7 @@ class Advice:
         return plot_advice(self, ax=ax, **options)
 
     @property
-    def table(self) -> str:
+    def table_text(self) -> str:
         """A text table of each setting's failover time, leader changes and message rate."""
         default, traffic = SYSTEMS[self.system].default, "messages"
         if self.system == "kubernetes":
@@ -303,7 +306,7 @@ class Advice:
     def __repr__(self) -> str:
         members = counted(self.members, "member")
         parts = [f"{SYSTEMS[self.system].title} with {members}"]
-        parts += [_paragraph(self.disk_problem), self.table, _paragraph(self.comparison)]
+        parts += [_paragraph(self.disk_problem), self.table_text, _paragraph(self.comparison)]
         if self.recommended:
             until = " while the disk is this slow" if self.disk_problem else ""
             parts.append(f"Recommended{until}:\n{textwrap.indent(self.recommended.config, '  ')}")

@@ -7,6 +7,7 @@ import datetime
 import os
 from typing import Any
 
+from electionlab._util.json_data import json_dict
 from electionlab._util.text import wrapped
 from electionlab.tools.audit.timeline import name_members, seconds
 from electionlab.tools.logs.lines import UNDATED_BEFORE
@@ -93,14 +94,17 @@ class Change:
             parts.append(f"{self.outage} without a leader")
         return ", ".join(parts)
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns this change as the dict that ``--json`` prints."""
         entry = {name.rstrip("_"): value for name, value in vars(self).items()}
-        return entry | {
-            "at": iso(self.at),
-            "evidence": [line.text for line in self.evidence],
-            "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
-        }
+        return json_dict(
+            entry
+            | {
+                "at": iso(self.at),
+                "evidence": [line.text for line in self.evidence],
+                "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
+            }
+        )
 
     def __str__(self) -> str:
         lines = [
@@ -143,9 +147,9 @@ class Leaderless:
         """The time from `since` to `until` as text, such as "20.5 s"."""
         return seconds((self.until - self.since).total_seconds())
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns the dict that ``--json`` prints."""
-        return vars(self) | {"since": iso(self.since), "until": iso(self.until)}
+        return json_dict(vars(self) | {"since": iso(self.since), "until": iso(self.until)})
 
 
 @dataclasses.dataclass(frozen=True)

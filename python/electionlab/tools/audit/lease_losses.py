@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
 from electionlab.tools.audit.changes import Evidence, iso, paragraph
@@ -110,13 +111,16 @@ class LeaseLoss:
         """The time as text."""
         return iso(self.at) if self.at else "(no time)"
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns this loss as the dict that ``--json`` prints."""
-        return vars(self) | {
-            "at": self.at and iso(self.at),
-            "evidence": [line.text for line in self.evidence],
-            "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
-        }
+        return json_dict(
+            vars(self)
+            | {
+                "at": self.at and iso(self.at),
+                "evidence": [line.text for line in self.evidence],
+                "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
+            }
+        )
 
     def __str__(self) -> str:
         lines = [f"{self.when}  {self.cause.upper()}  {self.title}"]

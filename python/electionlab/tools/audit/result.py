@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
+from electionlab._util.files import write_atomically
+from electionlab._util.json_data import json_dict
 from electionlab._util.optional import require
 from electionlab._util.text import counted, listed
 from electionlab._util.validation import path_of, whole_number
@@ -156,24 +158,27 @@ class Audit:
     def __repr__(self) -> str:
         return f"<Audit of {self.headline}>"
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns the audit as the dict that ``--json`` prints."""
-        return {name: value for name, value in vars(self).items() if name != "_views"} | {
-            "members": [dataclasses.asdict(member) for member in self.members],
-            "files": [dataclasses.asdict(file) for file in self.files],
-            "changes": [change.summary() for change in self.changes],
-            "headline": self.headline,
-            "leaderless": self.leaderless and self.leaderless.summary(),
-            "warning_signs": [sign.summary() for sign in self.warning_signs],
-            "lease_losses": [loss.summary() for loss in self.lease_losses],
-        }
+        return json_dict(
+            {name: value for name, value in vars(self).items() if name != "_views"}
+            | {
+                "members": [dataclasses.asdict(member) for member in self.members],
+                "files": [dataclasses.asdict(file) for file in self.files],
+                "changes": [change.to_dict() for change in self.changes],
+                "headline": self.headline,
+                "leaderless": self.leaderless and self.leaderless.to_dict(),
+                "warning_signs": [sign.to_dict() for sign in self.warning_signs],
+                "lease_losses": [loss.to_dict() for loss in self.lease_losses],
+            }
+        )
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a table with one row per leader change. Columns are named as in ``--json``."""
         require("pandas")
         import pandas as pd
 
-        frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))
+        frame = pd.DataFrame([change.to_dict() for change in self.changes], columns=list(_COLUMNS))
         frame = frame.astype({"term": "Int64", "without_leader_ms": "Int64"})
         undated = frame["at"].astype(str).str.startswith(NO_DATE)
         return frame.assign(at=pd.to_datetime(frame["at"].mask(undated), utc=True))
@@ -240,7 +245,7 @@ class Audit:
             self.next_steps,
             self.lease_losses,
         )
-        path_of("path", path).write_text(page, encoding="utf-8", newline="\n")
+        write_atomically(path_of("path", path), [page])
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:
         """Writes `trace` as an HTML debugger page.

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted
 from electionlab._util.untrusted import shown
 from electionlab.tools.audit.changes import Member, iso
@@ -56,9 +57,9 @@ class WarningSign:
     peers: tuple[str, ...]
     evidence_at: str
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns this sign as the dict that ``--json`` prints."""
-        return vars(self) | {"first": iso(self.first), "last": iso(self.last)}
+        return json_dict(vars(self) | {"first": iso(self.first), "last": iso(self.last)})
 
     def __str__(self) -> str:
         _, noun, link = _SIGN_KINDS[self.kind]

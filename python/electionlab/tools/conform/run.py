@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
+from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted, wrapped
 from electionlab._util.validation import path_of, truth, whole_number
 from electionlab.tools.conform import liveness
@@ -94,10 +95,10 @@ class Conformance:
     assumption: str = dataclasses.field(repr=False)
     _record: Record = dataclasses.field(repr=False, compare=False)
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns the attributes as a dictionary, as ``--json`` prints them."""
         fields = {name: value for name, value in vars(self).items() if name != "_record"}
-        return fields | {"unread": [dataclasses.asdict(lines) for lines in self.unread]}
+        return json_dict(fields | {"unread": [dataclasses.asdict(lines) for lines in self.unread]})
 
     def __str__(self) -> str:
         head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""

@@ -8,6 +8,7 @@ import os
 from typing import Any, Literal
 
 from electionlab._util.call_errors import explained
+from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted, wrapped
 from electionlab._util.untrusted import shown
 from electionlab.cluster.cluster import Cluster
@@ -77,9 +78,9 @@ class RaftTest:
     warnings: tuple[str, ...] = ()
     cluster: Cluster | None = dataclasses.field(default=None, compare=False)
 
-    def summary(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Returns the attributes except `cluster` as a dictionary, as ``--json`` prints them."""
-        return {name: value for name, value in vars(self).items() if name != "cluster"}
+        return json_dict({name: value for name, value in vars(self).items() if name != "cluster"})
 
     def __repr__(self) -> str:
         return f"<RaftTest {self.verdict}: {shown(self.sentence, 200)}>"

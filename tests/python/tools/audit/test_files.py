@@ -209,8 +209,8 @@ def test_times_without_a_date_cross_midnight_and_get_no_date(tmp_path: Path) -> 
     (change,) = audit.changes
     assert (change.from_, change.to, change.cause) == ("a1", "b2", "stopped")
     assert change.evidence[-1].at.timestamp() - change.evidence[0].at.timestamp() < 1
-    assert audit.summary()["changes"][0]["at"] == "XXXX-XX-XXT00:00:00.300Z"
-    assert "1970-" not in f"{audit}{audit.summary()}"
+    assert audit.to_dict()["changes"][0]["at"] == "XXXX-XX-XXT00:00:00.300Z"
+    assert "1970-" not in f"{audit}{audit.to_dict()}"
 
 
 @pytest.mark.slow

@@ -242,7 +242,7 @@ def test_every_report_has_the_loss_and_escapes_it(audit: Auditor, tmp_path: Path
     assert "<script>" not in page
     assert "a/b" in str(result)
     assert "\x07" not in str(result) + page
-    (entry,) = json.loads(json.dumps(result.summary()))["lease_losses"]
+    (entry,) = json.loads(json.dumps(result.to_dict()))["lease_losses"]
     assert (entry["lease"], entry["cause"], len(entry["evidence"])) == ("a/b", "slow", 2)
     with pytest.raises(ValueError, match="controllers"):
         result.trace  # noqa: B018

@@ -66,7 +66,7 @@ def test_warning_signs_are_listed_although_the_leader_stayed(tmp_path: Path) -> 
     assert not any(sign.at_least for sign in audit.warning_signs)
     assert WHERE_TO_LOOK["disk"] in audit.next_steps[0]
     assert " ".join(str(audit).split()).endswith(audit.next_steps[-1])
-    assert json.loads(json.dumps(audit.summary()))["warning_signs"][0]["longest_ms"] == 3700
+    assert json.loads(json.dumps(audit.to_dict()))["warning_signs"][0]["longest_ms"] == 3700
 
 
 def test_thinned_lines_give_a_lower_bound_and_the_true_longest_sync(tmp_path: Path) -> None:

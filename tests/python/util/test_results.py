@@ -1,0 +1,62 @@
+"""A method of the same name means the same on every result."""
+
+from __future__ import annotations
+
+import inspect
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab.classroom.stories import Story
+from electionlab.tools.audit.run import EXAMPLE as LOGS
+from electionlab.tools.conform import EXAMPLE as TRACE
+
+RESULTS = [
+    *(el.types.Advice, el.types.Audit, el.types.Conformance, el.types.RaftTest, el.Trace, Story),
+    *(el.studies.Comparison, el.studies.Requirements, el.studies.DetectorCurve),
+    *(el.studies.fig16.Fig16, el.sweeps.Sweep, el.checker.Matrix),
+]
+RETURNS = {
+    "to_dict": "dict[str, Any]",
+    "to_frame": "pd.DataFrame",
+    "table": "pd.DataFrame",
+    "to_html": "None",
+}
+
+
+@pytest.mark.parametrize("result", RESULTS)
+def test_methods_of_the_same_name_return_the_same_type(result: type) -> None:
+    assert not hasattr(result, "summary")
+    for name in filter(lambda name: hasattr(result, name), RETURNS):
+        signature = inspect.signature(getattr(result, name))
+        assert signature.return_annotation == RETURNS[name], name
+        assert name != "to_html" or list(signature.parameters)[1] == "path"
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda: el.audit(LOGS),
+        lambda: el.conform(TRACE),
+        lambda: el.types.RaftTest(verdict="unknown", sentence="It did not start."),
+        pytest.param(
+            lambda: el.advise("etcd", round_trip_ms=1, trials=400), marks=pytest.mark.slow
+        ),
+    ],
+    ids=["audit", "conform", "test_raft", "advise"],
+)
+def test_to_dict_is_plain_json_data(make: Any) -> None:
+    data = make().to_dict()
+    assert json.loads(json.dumps(data, allow_nan=False)) == data
+
+
+@pytest.mark.parametrize("make", [lambda: el.audit(LOGS), lambda: el.conform(TRACE)])
+def test_to_html_writes_a_file_or_names_the_missing_folder(make: Any, tmp_path: Path) -> None:
+    result = make()
+    result.to_html(str(tmp_path / "page.html"))
+    assert [file.name for file in tmp_path.iterdir()] == ["page.html"]
+    with pytest.raises(FileNotFoundError, match="its folder does not exist"):
+        result.to_html(tmp_path / "missing" / "page.html")
