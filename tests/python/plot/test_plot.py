@@ -424,8 +424,8 @@ def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"start_ms": -1.0}, "start_ms=-1.0: must be a time"),
-        ({"end_ms": float("nan")}, "end_ms=nan: must be a time"),
+        ({"start_ms": -1.0}, "start_ms=-1.0: must be a number of milliseconds"),
+        ({"end_ms": float("nan")}, "end_ms=nan: must be a number of milliseconds"),
         ({"start_ms": 5.0, "end_ms": 5.0}, "end_ms=5.0: must be later"),
         ({"nodes": [6]}, "nodes: 6 is not a node from 1 to 5"),
         ({"nodes": []}, "nodes=.*must be different nodes"),

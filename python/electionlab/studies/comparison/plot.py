@@ -93,7 +93,7 @@ def plot_guarantees(
         return result.measurement(name, "time_with_two_leaders", fault).value
 
     names = [name for name in result.protocols if result.fails_over(name)]
-    names.sort(key=lambda name: np.nan_to_num(share(name, "partition")))
+    names.sort(key=lambda name: np.nan_to_num(share(name, "partition"), nan=math.inf))
     ax = _protocol_axes(ax, names)
     if not names:
         return ax
@@ -141,7 +141,7 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
     """Draws the time from a leader's crash until all nodes agree, fastest protocol first.
 
     A bar ends at a lower bound if too many runs found no new leader in time. If even the median is
-    only a bound, an arrow replaces its dot, and the protocol comes last.
+    only a bound, the protocol comes last, and has a text instead of a bar.
     """
     found = {
         name: [result.measurement(name, f"downtime_ms_{q}") for q in ("p50", "p05", "p95")]
@@ -152,11 +152,11 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
     ax = _protocol_axes(ax, names)
     if not names:
         return ax
-    median, low, high = np.array([[one.value for one in found[name]] for name in names]).T
-    ax.hlines(range(len(names)), low, high, color=_PALE_BLUE, linewidth=7)
     is_bound = np.array([found[name][0].at_least for name in names])
-    ax.plot(median[~is_bound], np.flatnonzero(~is_bound), "o", color=_DARK_BLUE)
-    ax.plot(median[is_bound], np.flatnonzero(is_bound), color=_DARK_BLUE, **charts.arrow("right"))
+    rows = np.flatnonzero(~is_bound)
+    median, low, high = np.array([[one.value for one in found[name]] for name in names])[rows].T
+    ax.hlines(rows, low, high, color=_PALE_BLUE, linewidth=7)
+    ax.plot(median, rows, "o", color=_DARK_BLUE)
     ax.axvline(result.timeout_ms, color=style.BLACK, linestyle=":", linewidth=1.2)
     if charts.is_log(None, [*median, *high]):
         charts.set_log_scale(ax, "x", [*low, *high])
@@ -178,7 +178,7 @@ def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | N
     ax.grid(axis="y", color=style.LIGHT, linewidth=0.5)
     ax.set_axisbelow(True)
     title = f"In {len(cut)} of {len(names)} protocols, some failovers did not finish"
-    if (complete := median[~is_bound] / result.timeout_ms).size:
+    if (complete := median / result.timeout_ms).size:
         ratios = " to ".join(dict.fromkeys(f"{complete[k]:.2g}" for k in (0, -1)))
         typical = f"A typical failover takes {ratios} times the timeout (dotted line)"
         title = f"{typical}.\n{title}" if cut else typical

@@ -247,7 +247,8 @@ class ProtocolBenchmark:
             )
             for fault in PAUSES:
                 found = self._run_seeds(
-                    lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs
-                )  # type: ignore[misc]
+                    lambda seed, r=resource, f=fault: stale(r, f, seed),  # type: ignore[misc]
+                    plan.runs,
+                )
                 measure = f"stale_writes_per_1000_fencing_{fencing}"
                 self._record({("fencing", measure): bounded_mean(found["stale"], 1000)}, fault)
