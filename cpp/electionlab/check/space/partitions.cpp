@@ -64,7 +64,8 @@ std::string Partitions::text(std::uint32_t number, const NodeLabels& labels) con
     for (const std::vector<NodeId>& group : groups(number)) {
         text += text.empty() ? "" : is_one_way(number) ? " -/-> " : " | ";
         for (std::size_t i = 0; i < group.size(); ++i) {
-            text += (i == 0 ? "" : " ") + labels.text(group[i]);
+            text += i == 0 ? "" : " ";
+            text += labels.text(group[i]);
         }
     }
     return text;
