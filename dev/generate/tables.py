@@ -15,7 +15,6 @@ from typing import Any
 
 import electionlab as el
 from electionlab.tools.conform.rules import RULES
-from electionlab.tools.test_raft.judge import CHECKED
 from electionlab.tools.test_raft.run import SCHEDULES
 from electionlab.tools.test_raft.statements import STATEMENTS
 
@@ -76,7 +75,7 @@ def tasks() -> Rows:
 def raft_rules() -> Rows:
     yield "rule", "meaning", "paper"
     for name, statement in STATEMENTS.items():
-        if name in CHECKED or name not in RULES:
+        if name not in RULES:
             yield f"`{name}`", escaped(statement.sentence), statement.paper
 
 

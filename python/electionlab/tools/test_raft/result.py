@@ -31,7 +31,7 @@ class RaftTest:
 
     Attributes:
         verdict: "passed", "failed", or "unknown" if not all that you asked for could be tested.
-        rule: The broken rule, or None; docs/reference/test_raft.md lists the rules.
+        rule: The broken rule, or None; see docs/reference/test_raft.md.
         statement: That rule in one sentence, or "".
         paper: The section or figure of the extended Raft paper that has the rule, or "".
         sentence: The reason for the verdict, such as what the program did.

@@ -14,7 +14,7 @@ class Statement(NamedTuple):
     paper: str = ""
 
 
-#: The table in docs/reference/test_raft.md is made from this one.
+#: docs/reference/test_raft.md shows those of these rules that `conform` does not have.
 STATEMENTS = {
     "term_never_decreases": Statement(
         "A node never returns to an older term, unless a crash loses one that was not yet stored.",
