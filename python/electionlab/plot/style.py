@@ -306,11 +306,6 @@ def axes_or_new(ax: Axes | None, width_in: float, height_in: float) -> Axes:
     return new
 
 
-def legend_height_in(entries: int) -> float:
-    """Returns the height in inches of a legend with the given number of entries."""
-    return 0.185 * entries + 0.1
-
-
 def show_legend(
     ax: Axes,
     entries: Sequence[tuple[Artist, str]],

@@ -22,7 +22,7 @@ from electionlab.tools.conform.record import (
     Record,
     Voters,
 )
-from electionlab.tools.conform.rules import BrokenRuleError, at, listed, no_quorum
+from electionlab.tools.conform.rules import BrokenRuleError, at, no_quorum, server_set
 from electionlab.tools.conform.storage import Queued, Storage
 
 
@@ -239,7 +239,7 @@ class Replay:
     def _count_votes(self, s: Server) -> None:
         voters = self._voters(s)
         if voters and not self._quorums.wins(s.name, voters, s.granted):
-            votes = listed({s.name, *s.granted})
+            votes = server_set({s.name, *s.granted})
             description = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
@@ -361,7 +361,7 @@ class Replay:
                 f"quorum has acknowledged an entry of its own term {s.term}"
             )
             raise BrokenRuleError("commit_in_own_term", description)
-        copies = listed(holders(commit))
+        copies = server_set(holders(commit))
         description = (
             f"commits entry {commit} with acknowledgements from {copies}, {no_quorum(voters)}"
         )
@@ -475,8 +475,8 @@ class Replay:
         if before is None or skips or spec.may_follow(before, after):
             return
         description = (
-            f"changes the voters from {listed(before[0])} to {listed(after[0])} in a single step, "
-            "so an old and a new quorum need not overlap"
+            f"changes the voters from {server_set(before[0])} to {server_set(after[0])} in a "
+            "single step, so an old and a new quorum need not overlap"
         )
         broken = BrokenRuleError("one_configuration_at_a_time", description, s.shown_line)
         # The line of a step in between may be missing. Its proposer has shown that step, unless it
@@ -520,7 +520,7 @@ class Replay:
             what = f"the change in entry {s.change}" if changing else "an entry of its own term"
             reason = f"before it has committed {what}"
         elif before and e.detail and not spec.may_follow(before, e.detail):
-            reason = f"from {listed(before[0])} to {listed(e.detail[0])} in a single step"
+            reason = f"from {server_set(before[0])} to {server_set(e.detail[0])} in a single step"
         if reason:
             raise BrokenRuleError("one_configuration_at_a_time", f"changes the members {reason}")
         # etcd records the change before it appends the entry, so the entry's index is one past the

@@ -79,14 +79,16 @@ class Wording(NamedTuple):
 LINES = Wording()
 
 
-def listed(servers: Iterable[str]) -> str:
+def server_set(servers: Iterable[str]) -> str:
     """Writes a set of servers as {1, 2}."""
     return "{" + ", ".join(in_order(set(servers))) + "}"
 
 
 def no_quorum(voters: Voters) -> str:
     """Returns the clause "which is not a quorum of ..." for these voters."""
-    return "which is not a quorum of " + " and of ".join(listed(half) for half in voters if half)
+    return "which is not a quorum of " + " and of ".join(
+        server_set(half) for half in voters if half
+    )
 
 
 def older_term(term: int, before: int, line: int, words: Wording = LINES) -> BrokenRuleError:

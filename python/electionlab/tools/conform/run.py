@@ -20,7 +20,7 @@ from electionlab.tools.conform.excerpt import Excerpt
 from electionlab.tools.conform.readers import etcd, native
 from electionlab.tools.conform.record import Gap, RaftEvent, Record
 from electionlab.tools.conform.replay import Replay
-from electionlab.tools.conform.rules import RULES, BrokenRuleError, listed
+from electionlab.tools.conform.rules import RULES, BrokenRuleError, server_set
 from electionlab.tools.conform.spec import MAX_SERVERS
 from electionlab.tools.conform.unread import UnreadLines
 from electionlab.tools.logs.lines import COLOUR
@@ -312,7 +312,7 @@ def _assumption(record: Record) -> str:
     words = "the record is complete"
     silent = set(record.servers) - {e.server for e in record.events}
     if silent and record.format == "etcd":
-        words += untrusted.shown(f"; the servers {listed(silent)} have no lines in the file")
+        words += untrusted.shown(f"; the servers {server_set(silent)} have no lines in the file")
     return words
 
 
