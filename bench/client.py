@@ -266,7 +266,7 @@ class Outcome:
         stops = "goes on" if self.stopped_s is None else f"{self.stopped_s:.2f} ({self.why})"
         if self.why in ("resigned", "killed"):
             stops = self.why
-        two = f"{self.two_s:.2f}{' and on' * self.ongoing}" if self.two_s else "0"
+        two = f"{self.two_s:.2f}{' and on' if self.ongoing else ''}" if self.two_s else "0"
         elected = f"not by {self.watched_s:.0f}" if self.why else "no change"
         if self.elected_s is not None:
             elected = f"{self.elected_s:.2f}"
@@ -363,7 +363,7 @@ def report_faults(rows: Rows) -> bool:
     lines, last = [], ""
     for (fault, client), outcome in rows.items():
         cells = [f"NOT PLAYED: {outcome}"] if isinstance(outcome, str) else outcome.cells()
-        lines.append([fault * (fault != last), client.name, client.ttl_s, *cells])
+        lines.append([fault if fault != last else "", client.name, client.ttl_s, *cells])
         last = fault
     columns = ["old leader stops", "two lead for", "somebody leads again", "program exits"]
     print_table(["fault", "client", "TTL", *columns], lines)

@@ -82,7 +82,8 @@ def raft_rules() -> Rows:
 def raft_schedules() -> Rows:
     yield "schedule", "what happens", "nodes", "runs", "needs"
     for name, each in SCHEDULES.items():
-        needs = ", ".join(["a log"] * each.needs_log + ["a restart"] * each.needs_restart)
+        features = {"a log": each.needs_log, "a restart": each.needs_restart}
+        needs = ", ".join(feature for feature, needed in features.items() if needed)
         yield f"`{name}`", escaped(each.description), str(each.nodes), str(each.runs), needs
 
 
