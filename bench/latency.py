@@ -61,7 +61,7 @@ def interrupts() -> None:
     header("from Ctrl-C until the call returns")
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
 
-    def run(protocol: el.Protocol, record: bool) -> object:
+    def run(protocol: el.protocols.Protocol, record: bool) -> object:
         return el.Cluster(protocol, seed=1, record=record).run(max_events=10**9)
 
     def sweep(nodes: int) -> object:

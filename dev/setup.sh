@@ -378,7 +378,7 @@ setup_package() {
         return
     fi
     say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
-    pip_install --no-build-isolation "$@" .
+    pip_install --no-build-isolation "$@" ".[sweep]"
     printf '%s\n' "$sum" >"$stamp"
 }
 

@@ -26,7 +26,7 @@ def sweep(trials: int, **options: object) -> el.sweeps.Sweep:
     return el.sweep(el.Raft(nodes=5), trials=trials, seed=SEED, threads=1, **options)
 
 
-def digest(result: el.Sweep) -> str:
+def digest(result: el.sweeps.Sweep) -> str:
     return hashlib.sha256(result.column("agreed_ms").tobytes()).hexdigest()
 
 
