@@ -24,7 +24,7 @@ from bench.servers.etcd import EtcdCluster
 from bench.servers.harness import discovery
 from bench.servers.harness.processes import ServerError
 from bench.servers.zookeeper import ZooKeeperEnsemble
-from electionlab._util.progress import counted
+from electionlab._util.progress import count_progress
 from electionlab._util.validation import no_such, whole_number
 from electionlab.protocols import catalog
 from electionlab.protocols.presets import presets
@@ -132,7 +132,7 @@ def _collect(measure: Callable[[AddRow], None], kills: int, progress: bool | Non
     After Ctrl-C, the function returns the rows so far, provided that there are at least two.
     """
     rows: list[tuple[float, float]] = []
-    with counted(progress, "kill") as report:
+    with count_progress(progress, "kill") as report:
 
         def add_row(downtime_ms: float, other: float) -> None:
             rows.append((downtime_ms, other))

@@ -103,7 +103,7 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
 
 
 @contextmanager
-def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
+def count_progress(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
     """Yields a progress callback.
 
     Its arguments are the number of finished items and the total number of items.
@@ -181,4 +181,4 @@ def ctrl_c() -> Iterator[threading.Event]:
             signal.signal(signal.SIGINT, before)
 
 
-__all__ = ["bytes_text", "counted", "ctrl_c", "search_progress", "show_status"]
+__all__ = ["bytes_text", "count_progress", "ctrl_c", "search_progress", "show_status"]

@@ -23,7 +23,7 @@ import numpy as np
 
 from electionlab._core import __version__
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import CountCallback, counted, ctrl_c
+from electionlab._util.progress import CountCallback, count_progress, ctrl_c
 from electionlab._util.validation import (
     UsageWarning,
     path_of,
@@ -345,7 +345,7 @@ def _run_points(
     states = [Progress(point, first, first + trials) for point in points]
     try:
         run = _Run(runner, journal, states, until, trials, seed)
-        with ctrl_c() as pressed, counted(progress, "trial") as on_progress:
+        with ctrl_c() as pressed, count_progress(progress, "trial") as on_progress:
             interrupted = run.run(pressed.is_set, on_progress)
     finally:
         runner.close()

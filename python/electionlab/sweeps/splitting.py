@@ -19,7 +19,7 @@ from electionlab import _core
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.progress import CountCallback, counted
+from electionlab._util.progress import CountCallback, count_progress
 from electionlab._util.validation import (
     no_such,
     real_number,
@@ -219,7 +219,7 @@ def tail(
     )
     warn_if_changed = watch_parameters([own_policy(protocol)])
     with (
-        counted(progress, "repetition") as on_progress,
+        count_progress(progress, "repetition") as on_progress,
         _splitter(point, particles, threads) as run,
     ):
         (pilot,) = run([above_ms], range(1), lambda _: on_progress(0, _MIN_REPETITIONS))

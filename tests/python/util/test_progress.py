@@ -49,7 +49,9 @@ def test_short_work_is_silent(
 
 def test_nested_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixture[str]) -> None:
     reports: list[tuple[int, int]] = []
-    with progress.counted(lambda done, planned: reports.append((done, planned)), "part") as outer:
+    with progress.count_progress(
+        lambda done, planned: reports.append((done, planned)), "part"
+    ) as outer:
         LONG["sweep"]()
         outer(1, 2)
     assert reports == [(1, 2)]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
-from electionlab._util.progress import counted
+from electionlab._util.progress import count_progress
 from electionlab._util.validation import real_number, whole_number
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
@@ -413,7 +413,7 @@ def compare(
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
     steps = itertools.count(1)
-    with counted(progress, "step") as on_progress:
+    with count_progress(progress, "step") as on_progress:
         plan = Plan(
             nodes,
             timeout_ms,

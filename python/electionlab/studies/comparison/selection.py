@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text
-from electionlab._util.progress import counted
+from electionlab._util.progress import count_progress
 from electionlab._util.validation import MAX_MS, no_such, real_number, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
@@ -309,7 +309,7 @@ def requirements(
     if not by_fault:
         raise ValueError(f"faults={faults!r}: must be one or more, or give a plan")
     columns: dict[str, Columns] = {}
-    with counted(progress, "run") as on_progress:
+    with count_progress(progress, "run") as on_progress:
         for number, (name, fault_arguments) in enumerate(by_fault.items()):
             columns[name] = for_each_seed(
                 lambda run, t=fault_arguments: trial(  # type: ignore[misc]

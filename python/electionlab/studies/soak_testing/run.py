@@ -26,7 +26,7 @@ from electionlab._core import run_scenario
 from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.progress import CountCallback, counted, show_status
+from electionlab._util.progress import CountCallback, count_progress, show_status
 from electionlab._util.validation import path_of, real_number, truth, whole_number
 from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
@@ -505,7 +505,7 @@ def soak(
         whole_number("seed", seed, 0, 2**62),
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )
-    with counted(progress, "fault") as on_progress:
+    with count_progress(progress, "fault") as on_progress:
         found = _play_schedules(schedules, wanted, max_failures, threads, on_progress)
     if folder is not None:
         for failure in found.failures:

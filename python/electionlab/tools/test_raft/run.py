@@ -16,8 +16,8 @@ from typing import Any
 
 from electionlab._util import system
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import CountCallback, counted, show_status
-from electionlab._util.text import counted as count_noun
+from electionlab._util.progress import CountCallback, count_progress, show_status
+from electionlab._util.text import counted
 from electionlab._util.validation import no_such, real_number, truth, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.tools.test_raft import EXAMPLE, course, safety
@@ -115,7 +115,7 @@ def test_raft(
         return " ".join(["electionlab test-raft", *map(system.shell_word, words)])
 
     test = _Test(election_only, restarts)
-    with counted(progress, "run") as report, _collect_garbage_rarely():
+    with count_progress(progress, "run") as report, _collect_garbage_rarely():
         try:
             command, env = test.prepare(given)
             deadline = time.monotonic() + time_limit_s
@@ -265,7 +265,7 @@ class _Test:
                     return self._failure_verdict(outcome)
         self._check_repeatability(launch(nodes), outcome)
         total = sum(self._runs.values())
-        count = count_noun(total, "run")
+        count = counted(total, "run")
         subject = "no rule of elections" if self.election_only else "no rule"
         sentence = f"{subject} was broken in {count}"
         sentence += "" if self.restarts else " without restarts"
