@@ -266,6 +266,7 @@ setup_clang() {
     # Debian keeps the sanitizers' run-time part in a package of its own, one per major version.
     can_sanitize "$CLANG" || apt_install "libclang-rt-$("$CLANG" -dumpversion | cut -d. -f1)-dev"
     can_sanitize "$CLANG" || fail "$CLANG cannot link -fsanitize=address,undefined"
+    export CLANG
 }
 
 setup_emscripten() { command -v em++ >/dev/null || apt_install emscripten; }

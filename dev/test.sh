@@ -122,6 +122,7 @@ group_accuracy() { run_pytest tests/accuracy; }
 
 group_packaging() {
     setup_packaging
+    setup_clang
     build_with_cpp_tests
     "$CXX" -std=c++20 -fsyntax-only -Icpp -Ibuild/test/include -Itests/cpp bench/*.cpp
     cmake --install build/test --component development --prefix build/installed >/dev/null

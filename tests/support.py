@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,8 @@ import electionlab as el
 from electionlab._util import system
 
 ROOT = Path(__file__).resolve().parents[1]
+#: The second compiler. dev/test.sh finds it, also if its name has a version.
+CLANG = os.environ.get("CLANG", "clang++")
 
 #: The three protocols that are tested in depth from Python. The C++ tests cover all protocols.
 ENGINE: list[Any] = [el.Bully, el.Raft, el.Ring]

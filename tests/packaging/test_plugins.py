@@ -17,7 +17,7 @@ import cloudpickle
 import pytest
 
 import electionlab as el
-from tests.support import ROOT, settled, whole_state
+from tests.support import CLANG, ROOT, settled, whole_state
 
 TEXT = (ROOT / "docs/guides/adding_a_protocol.md").read_text(encoding="utf-8")
 EXAMPLE = re.search(r"^```cpp lowest.cpp\n(.*?)^```$", TEXT, re.M | re.S)
@@ -57,7 +57,7 @@ def lowest(library: Path) -> Any:
 
 def test_a_plugin_from_another_compiler_gives_the_same_run(library: Path, tmp_path: Path) -> None:
     run = ("run", "lowest", "--crash", "leader@300ms", "--seed", 3)
-    of_clang, of_gcc = build(tmp_path, "clang++"), library
+    of_clang, of_gcc = build(tmp_path, CLANG), library
     done = electionlab("--load", of_clang, *run)
     assert done.returncode == 0, done.stderr
     assert "hears from no lower node, so it leads" in done.stdout

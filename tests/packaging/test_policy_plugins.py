@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from tests.support import ROOT
+from tests.support import CLANG, ROOT
 
 GUIDE = (ROOT / "docs/guides/timeout_policies.md").read_text(encoding="utf-8")
 NETWORK = el.Network(one_way_delay_ms=(1, 12))
@@ -116,7 +116,7 @@ def test_other_processes_load_a_compiled_policy_themselves(backoff: Any) -> None
 
 
 def test_a_compiled_policy_can_use_delays_random_numbers_and_containers(tmp_path: Path) -> None:
-    compiled = built(tmp_path, ADAPTIVE, "clang++")
+    compiled = built(tmp_path, ADAPTIVE, CLANG)
     policy = compiled(untuned_ms=el.delays.pareto(40, 2, min_ms=120))
     runs = []
     for each in (policy, Adaptive()):
