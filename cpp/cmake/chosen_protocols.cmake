@@ -20,7 +20,8 @@ foreach(file IN LISTS electionlab_sources)
   get_filename_component(name ${file} NAME_WE)
   file(STRINGS ${file} is_protocol REGEX "^EL_PROTOCOL\\(" LIMIT_COUNT 1)
   if(is_protocol AND NOT name IN_LIST chosen AND NOT file MATCHES "/raft/election.cpp$")
-    list(REMOVE_ITEM electionlab_sources ${file})
+    # A protocol's further files, such as zab_log.cpp, need its main file.
+    list(FILTER electionlab_sources EXCLUDE REGEX "/protocols/[a-z]+/${name}(_[a-z]+)?\\.cpp$")
   endif()
 endforeach()
 
