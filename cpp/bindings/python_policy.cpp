@@ -55,7 +55,7 @@ PyStructSequence_Field seen_fields[] = {
     {"clock_ms", "The node's own monotonic clock."},
     {"delay_ms", "How long ago the peer sent the message, or None."},
     {"label", "The node's label."},
-    {"nodes", "The number of members."},
+    {"nodes", "The number of voters that the node knows."},
     {nullptr, nullptr}};
 PyStructSequence_Field waiting_fields[] = {
     {"role", "'follower', 'pre_candidate' or 'candidate'."},
@@ -65,7 +65,7 @@ PyStructSequence_Field waiting_fields[] = {
     {"clock_ms", "The node's own monotonic clock."},
     {"label", "The node's label."},
     {"rank", "The node's place among the sorted labels, from 1."},
-    {"nodes", "The number of members."},
+    {"nodes", "The number of voters that the node knows."},
     {"random", "A uniform number between 0 and 1 from the run's seed, new at each call."},
     {nullptr, nullptr}};
 PyTypeObject* seen_type = nullptr;

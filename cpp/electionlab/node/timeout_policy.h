@@ -50,7 +50,7 @@ struct Seen {
     Kind kind = timed_out;
     RaftRole role = RaftRole::follower;  ///< The node's role before the event.
     NodeId self = no_node;
-    NodeId nodes = 0;       ///< The number of members.
+    NodeId nodes = 0;       ///< The number of voters that the node knows.
     NodeId peer = no_node;  ///< The sender of the message, if the event is a message.
     Epoch term = 0;         ///< The node's term after the event.
     Instant clock;          ///< The node's monotonic clock.
@@ -69,7 +69,7 @@ struct Seen {
 struct WaitingNode {
     RaftRole role = RaftRole::follower;
     NodeId self = no_node;
-    NodeId nodes = 0;  ///< The number of members.
+    NodeId nodes = 0;  ///< The number of voters that the node knows.
     NodeId leader = no_node;
     Epoch term = 0;
     /// How many of its elections have timed out since it last knew a leader.

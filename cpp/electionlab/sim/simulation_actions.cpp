@@ -418,8 +418,15 @@ void Simulation::run_plan(int number) {
         };
         return quorums_->has_quorum(stays_up, monitor_.configuration());
     };
-    if (takes_down && (plan.plan.keeps_quorum ? !leaves_quorum()
-                                              : monitor_.live_members() <= plan.plan.keep_up)) {
+    const auto live_members = [&] {
+        NodeId live = monitor_.live_members();
+        for (NodeId node = 1; !monitor_.configuration().empty() && node <= members_; ++node) {
+            live -= slots_[node - 1].up && !slots_[node - 1].paused && !monitor_.is_member(node);
+        }
+        return live;
+    };
+    if (takes_down &&
+        (plan.plan.keeps_quorum ? !leaves_quorum() : live_members() <= plan.plan.keep_up)) {
         return skip_action(action.kind, no_node,
                            "[skipped_too_few_up] is skipped because too few members are up");
     }

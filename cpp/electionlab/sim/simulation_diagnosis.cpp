@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "electionlab/core/quorum.h"
@@ -35,24 +36,46 @@ double max_ms(const Value& option) {
     return number == nullptr ? 0 : *number;
 }
 
+// Returns the term and the index of the last entry in a result of `AnyProtocol::log`.
+std::pair<std::int64_t, std::int64_t> log_end(const Value& log) {
+    const auto* entries = log.get_if<Value::List>();
+    if (entries == nullptr || entries->empty()) {
+        return {0, 0};
+    }
+    const Value& last = entries->back();
+    return {*last["term"].get_if<std::int64_t>(), *last["index"].get_if<std::int64_t>()};
+}
+
 }  // namespace
 
 // Returns an explanation if too few voters are up to elect a leader, and otherwise an empty string.
 // The membership can change, so nodes may disagree about who the voters are. Each possible
 // candidate is therefore tested against its own list of voters.
-std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
+std::string Simulation::why_no_voter_quorum(std::span<const View> views, NodeId candidate) const {
     const auto can_vote = [&](NodeId node) {
         return node <= members_ && is_up(views[node - 1]) &&
                !protocol_->configuration(cell(node))->empty();
     };
-    std::string why = "no voter is up";
+    std::string why, outdated;
     for (NodeId node = members_; node >= 1; --node) {
         const Configuration& own = *protocol_->configuration(cell(node));
-        if (!can_vote(node) || (!own.has_voter(node) && views[node - 1].role == Role::follower)) {
+        if ((candidate != no_node && node != candidate) || !can_vote(node) ||
+            (!own.has_voter(node) && views[node - 1].role == Role::follower)) {
             continue;
         }
-        if (own.is_quorum(can_vote)) {
+        // A node that has missed a change of the members gets no vote from those that know of it.
+        const auto would_vote = [&](NodeId voter) {
+            return can_vote(voter) &&
+                   (*protocol_->configuration(cell(voter)) == own ||
+                    log_end(protocol_->log(cell(voter))) <= log_end(protocol_->log(cell(node))));
+        };
+        if (own.is_quorum(would_vote)) {
             return "";
+        }
+        if (own.is_quorum(can_vote)) {
+            outdated = "node " + config_->labels.text(node) +
+                       " has an outdated configuration, and its log is too old to win";
+            continue;
         }
         why =
             "node " + config_->labels.text(node) + " needs a majority of the voters " +
@@ -60,11 +83,15 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
                             : "") +
             show(config_->labels.labelled(to_value(own.voters))) + ", but too few of them can vote";
     }
-    return std::string(impossible) + why;
+    why += (why.empty() || outdated.empty() ? "" : "; ") + outdated;
+    return std::string(impossible) + (why.empty() ? "no voter is up" : why);
 }
 
-std::string Simulation::why_no_quorum(std::span<const View> views) const {
+std::string Simulation::why_no_quorum(std::span<const View> views, NodeId candidate) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
+        if (candidate != no_node && !quorums_->is_voter(candidate, {})) {
+            return "the candidate is not a voter";
+        }
         // With the cluster-wide options, no node can be elected. But some nodes have their own
         // options, so repeat the check with those.
         for (const auto& [node, own] : own_options_) {
@@ -75,7 +102,7 @@ std::string Simulation::why_no_quorum(std::span<const View> views) const {
         return *std::move(why);
     }
     if (protocol_->configuration(cell(1)) != nullptr) {
-        return why_no_voter_quorum(views);
+        return why_no_voter_quorum(views, candidate);
     }
     const auto is_live = [&](NodeId node) {
         return is_up(node <= members_ ? views[node - 1] : view(node));
@@ -142,6 +169,7 @@ EL_SMALL std::string Simulation::why_no_leader() const {
     if (!network_.may_be_partitioned()) {
         return "";
     }
+    bool reaches_quorum = false;
     // Look for a node that has links to a quorum and to all the services that an election needs.
     for (NodeId node = 1; node <= members_; ++node) {
         if (!is_up(view(node)) ||
@@ -154,13 +182,15 @@ EL_SMALL std::string Simulation::why_no_leader() const {
                 seen[other - 1].role = Role::down;
             }
         }
-        if (why_no_quorum(seen).empty()) {
+        if (why_no_quorum(seen, node).empty()) {
             return "";
         }
+        reaches_quorum = reaches_quorum || why_no_quorum(seen).empty();
     }
     return std::string(impossible) +
            (network_.cuts() > 0 ? "links are cut" : "links lose every message") +
-           ", and no node can talk to " + (services.empty() ? "a quorum" : "the service");
+           ", and no node can talk to " + (services.empty() ? "a quorum" : "the service") +
+           (reaches_quorum ? " that would elect it" : "");
 }
 
 EL_SMALL std::optional<Duration> Simulation::median_round_trip() const {
@@ -177,6 +207,9 @@ EL_SMALL std::optional<Duration> Simulation::median_round_trip() const {
     const bool asks_services = quorums_->kind() == QuorumKind::service;
     std::optional<Duration> shortest;
     for (NodeId node = 1; node <= std::min(members_, most); ++node) {
+        if (!quorums_->is_voter(node, monitor_.configuration())) {
+            continue;
+        }
         // The round trip to each node that would answer, indexed by node id.
         std::vector<std::optional<Duration>> trips(actors_ + 1);
         std::vector<Duration> limits;
@@ -250,17 +283,20 @@ EL_SMALL std::string Simulation::what_hinders() const {
         }
     }
     for (NodeId node = 1; candidacies == 0 && node <= members_; ++node) {
-        const NodeId followed = is_up(view(node)) ? view(node).leader : no_node;
+        const NodeId followed =
+            is_up(view(node)) && monitor_.is_member(node) ? view(node).leader : no_node;
         if (followed != no_node && followed <= members_ && is_up(view(followed))) {
             return "no node has run for election yet; node " + config_->labels.text(node) +
                    " still follows node " + config_->labels.text(followed) +
                    ", which is up but does not lead";
         }
     }
-    return candidacies == 0 ? "no node has run for election yet"
-           : candidacies == 1
-               ? "a node ran for election once, and has not won"
-               : "nodes ran for election " + std::to_string(candidacies) + " times, and nobody won";
+    const std::string attempts =
+        candidacies == 0 ? "no node has run for election yet"
+        : candidacies == 1
+            ? "a node ran for election once, and has not won"
+            : "nodes ran for election " + std::to_string(candidacies) + " times, and nobody won";
+    return attempts + (network_.cuts() > 0 ? "; links are cut" : "");
 }
 
 bool Simulation::is_in_minority(NodeId node) const {

@@ -435,7 +435,11 @@ struct Raft : RaftMessages {
         return ctx.options.extensions.is_quorum(nodes, ctx.members);
     }
     /// Returns the number of voters. The number appears in trace notes such as "has 2 of 5 votes".
-    static NodeId voter_count(const State&, const Context& ctx) { return ctx.members; }
+    static NodeId voter_count(const State&, const Context& ctx) {
+        return ctx.options.extensions.voters(ctx.members);
+    }
+    /// False for a machine that has been removed from the cluster, or has never joined it.
+    static bool is_member(const State&, const Context&, NodeId) { return true; }
     static bool all_are_voters(const Context& ctx) {
         return ctx.options.extensions.non_voters.empty();
     }

@@ -362,19 +362,31 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
+    // Returns the highest priority among the members that this node knows. It is at least 1, even
+    // if the node has lost its disk and knows no members.
+    static std::int64_t top_priority(const State& s, const Context& ctx) {
+        std::int64_t top = 1;
+        for (NodeId node = 1; node <= ctx.members; ++node) {
+            if (P::is_member(s, ctx, node)) {
+                top = std::max(top, ctx.options.extensions.priority(node));
+            }
+        }
+        return top;
+    }
+
     static std::int64_t target_priority(const State& s, const Context& ctx) {
         return s.memory.extensions.target_priority > 0 ? s.memory.extensions.target_priority
-                                                       : ctx.options.extensions.top_priority();
+                                                       : top_priority(s, ctx);
     }
 
     // Handles an election timeout, and returns true if the node must leave the election to other
     // nodes. A node may run for election only if its own priority is at least `target`. At the
-    // first timeout, `target` is the highest priority in the cluster. Each further timeout lowers
+    // first timeout, `target` is the highest priority of a member. Each further timeout lowers
     // `target` by 20% or by 10, whichever is more.
     EL_COLD static bool defers_to_higher_priority(State& s, const Context& ctx, Effects& effects) {
         std::int64_t& target = s.memory.extensions.target_priority;
         if (target == 0) {
-            target = ctx.options.extensions.top_priority();
+            target = top_priority(s, ctx);
         } else {
             target = std::max<std::int64_t>(1, target - std::max<std::int64_t>(10, target / 5));
         }

@@ -164,11 +164,6 @@ struct RaftExtensionOptions {
     [[nodiscard]] std::int64_t priority(NodeId node) const {
         return priorities.empty() ? 1 : priorities[node - 1];
     }
-    /// Returns the highest priority in the cluster. Initially, a node accepts only candidates with
-    /// this priority.
-    [[nodiscard]] std::int64_t top_priority() const {
-        return *std::ranges::max_element(priorities);
-    }
     template <class Set>
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
@@ -234,7 +229,7 @@ struct RaftExtensionMemory {
     /// until the last tick begins.
     Instant withholds_until;
     /// The lowest priority that a candidate needs to get this node's vote. The special value 0
-    /// means the highest priority in the cluster. The node resets the field to 0 whenever it hears
+    /// means the highest priority of a member. The node resets the field to 0 whenever it hears
     /// from a leader.
     std::int64_t target_priority = 0;
     /// The target of the leadership transfer that is in progress, if any.

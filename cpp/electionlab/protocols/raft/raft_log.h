@@ -254,6 +254,9 @@ struct RaftLog : RaftMessages {
     static LogEnd last_log(const State& s) { return entry_id(s, s.disk.log.last_index()); }
     static bool is_quorum(const State& s, const Context& ctx, const Nodes& nodes);
     static NodeId voter_count(const State& s, const Context& ctx);
+    static bool is_member(const State& s, const Context& ctx, NodeId node) {
+        return active_configuration(s, ctx).has_member(node);
+    }
     static bool all_are_voters(const Context&) { return false; }
     static bool may_vote(const State& s, const Context& ctx, NodeId node);
     /// Even a learner votes when a candidate asks, because the learner may have been promoted to

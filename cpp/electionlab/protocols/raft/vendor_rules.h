@@ -101,13 +101,15 @@ struct RaftVendorRules : RaftMessages {
 
     // Transfers the leadership to `follower` if that node has a higher priority than the leader.
     // The follower has just replied, so it is known to be alive. The follower's log must also be up
-    // to date, because the follower could otherwise lose the election.
+    // to date, because the follower could otherwise lose the election. A voter that is being
+    // removed may still run for election, but its priority no longer counts.
     static void transfer_to_higher_priority(State& s, const Context& ctx, NodeId follower,
                                             Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
         if (s.memory.role == Role::leader && s.memory.extensions.transfer_to == no_node &&
             options.priority(follower) > options.priority(ctx.self) &&
-            P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
+            P::may_vote(s, ctx, follower) && P::may_campaign(s, ctx, follower) &&
+            P::has_caught_up(s, ctx, follower)) {
             effects.note(
                 "[sees_higher_priority] sees that node {follower:node} has a higher priority",
                 follower);

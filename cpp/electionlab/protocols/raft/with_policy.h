@@ -234,7 +234,7 @@ class RaftWithPolicy final : private PolicyAndMemory, public ProtocolOf<P> {
 
     EL_HOT bool observe(State& s, const Context& ctx, const Event& event) const {
         Seen seen{{},         event.role,
-                  ctx.self,   ctx.members,
+                  ctx.self,   P::voter_count(s, ctx),
                   event.peer, s.disk.current_term,
                   ctx.clock,  policy->traits.uses_delays ? &ctx.in_flight : nullptr};
         bool restarts = false;
@@ -262,7 +262,7 @@ class RaftWithPolicy final : private PolicyAndMemory, public ProtocolOf<P> {
         Own& own = memories.own(&s.memory);
         WaitingNode node{role_of(s),
                          ctx.self,
-                         ctx.members,
+                         P::voter_count(s, ctx),
                          s.memory.leader,
                          s.disk.current_term,
                          std::max<std::int64_t>(own.timeouts - 1, 0),
