@@ -47,7 +47,7 @@ def peak_memory() -> int:
 
 def whole_state(cluster: el.Cluster) -> dict[str, Any]:
     """All state of a cluster that is visible from Python."""
-    nodes = range(1, cluster.actors + 1)
+    nodes = range(1, len(cluster.labels) + 1)
     return {
         "fingerprint": cluster.fingerprint,
         "now_ns": cluster._now_ns,
@@ -60,8 +60,8 @@ def whole_state(cluster: el.Cluster) -> dict[str, Any]:
         "fault_report": dict(cluster.fault_report),
         "violations": cluster.violations,
         "config": cluster.config,
-        "trace": cluster.trace.hash if cluster.records else None,
-        "rows": len(cluster.trace) if cluster.records else None,
+        "trace": cluster.trace.hash if cluster._records else None,
+        "rows": len(cluster.trace) if cluster._records else None,
     }
 
 

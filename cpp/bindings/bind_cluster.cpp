@@ -64,6 +64,19 @@ NodeId check_node(const Cluster& cluster, const py::handle& node, const char* na
     return find_node(cluster, from_python(node, name), name);
 }
 
+using Labels = py::typing::List<py::typing::Union<py::int_, py::str>>;
+
+// Returns the labels of the nodes, services apart, for which `holds` is true.
+Labels labels_where(const Cluster& cluster, const std::function<bool(NodeId)>& holds) {
+    Labels labels;
+    for (NodeId node = 1; node <= cluster.members(); ++node) {
+        if (holds(node)) {
+            labels.append(to_python(cluster.labels().label(node)));
+        }
+    }
+    return labels;
+}
+
 Instant instant_of(double ms, const char* name) {
     return Instant{} + duration_from_ms(Value(ms), name);
 }
@@ -401,16 +414,19 @@ void bind_cluster(py::module_& m) {
             "_now_ns", [](const Cluster& c) { return c.now().ns; },
             "The simulated time in whole nanoseconds since the start.")
         .def_property_readonly("event_count", &Cluster::steps, "How many events have happened.")
-        .def_property_readonly("last_event", &Cluster::last_step,
+        .def_property_readonly("_last_event", &Cluster::last_step,
                                "The last event of the recorded run. It is greater than "
                                "`event_count` after going back.")
-        .def_property_readonly("members", &Cluster::members,
-                               "The number of members, not counting services.")
+        .def_property_readonly(
+            "members",
+            [](Cluster& c) {
+                return labels_where(c, [&](NodeId node) { return c.monitor().is_member(node); });
+            },
+            "The labels of the current members, in sorted order. Services are not members, and "
+            "neither are machines that have been removed or have never joined.")
         .def(
             "_services", [](const Cluster& c) { return c.scope().services; },
             "The names of the services, in the order of their ids.")
-        .def_property_readonly("actors", &Cluster::actors,
-                               "The number of members plus the number of services.")
         .def(
             "actor_kind",
             [](const Cluster& c, const py::object& node) {
@@ -433,11 +449,21 @@ void bind_cluster(py::module_& m) {
             "Whether one node acts as leader, every live node follows it, and every member has "
             "started.")
         .def_property_readonly(
-            "acting_leaders", [](Cluster& c) { return c.monitor().acting_leaders(); },
-            "How many nodes act as leader.")
+            "acting_leaders",
+            [](const Cluster& c) {
+                return labels_where(c, [&](NodeId node) { return c.view(node).leads(); });
+            },
+            "The labels of the nodes that act as leader, in sorted order.")
         .def_property_readonly(
-            "live_members", [](Cluster& c) { return c.monitor().live_members(); },
-            "How many members are up and not paused.")
+            "live_members",
+            [](Cluster& c) {
+                return labels_where(c, [&](NodeId node) {
+                    const Role role = c.view(node).role;
+                    return role != Role::down && role != Role::paused &&
+                           c.monitor().is_member(node);
+                });
+            },
+            "The labels of the `members` that are up and not paused.")
         .def(
             "_explain",
             [](const Cluster& c) {
@@ -493,7 +519,7 @@ void bind_cluster(py::module_& m) {
             "_traffic", [](const Cluster& c) { return to_python(c.traffic(), c.labels()); },
             "Messages sent, delivered and dropped, by kind and by node.")
         .def("_trace_copy", &trace_copy, "A copy of the trace so far.")
-        .def_property_readonly("records", &Cluster::records, "Whether trace and history are kept.")
+        .def_property_readonly("_records", &Cluster::records, "Whether trace and history are kept.")
         .def("fingerprint", &Cluster::fingerprint,
              "A 64-bit hash of all state that determines the rest of the run.")
         .def(

@@ -74,7 +74,7 @@ def cause_failover(watched: Watched, session: Session) -> None:
     if cluster.pending:
         page.click("[data-do=step]")
         page.wait_for_function(f"document.querySelector('[max=\"{cluster.event_count}\"]')")
-    service = cluster.actors if cluster.actors > cluster.members else ""
+    service = len(cluster.labels) if len(cluster.labels) > cluster.protocol.nodes else ""
     page.select_option("[aria-label=node]", str(service))
     page.mouse.move(0, 0)
     page.wait_for_timeout(400)

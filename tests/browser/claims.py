@@ -41,7 +41,7 @@ class Event:
     def __init__(self, run: Run, number: int) -> None:
         self.run, self.number = run, number
         self.rows: list[dict[str, Any]] = []
-        self.members = range(1, run.cluster.members + 1)
+        self.members = range(1, run.cluster.protocol.nodes + 1)
         self.majority = len(self.members) // 2 + 1
 
     @property
@@ -60,7 +60,7 @@ class Event:
     @functools.cached_property
     def nodes(self) -> dict[int, Any]:
         cluster = self.cluster
-        return {n: cluster.node(n) for n in range(1, cluster.actors + 1)}
+        return {n: cluster.node(n) for n in range(1, len(cluster.labels) + 1)}
 
     @property
     def live(self) -> list[int]:

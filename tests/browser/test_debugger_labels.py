@@ -201,7 +201,7 @@ def test_a_service_names_the_node_that_holds_it(browser: Any, protocol: Any, lab
         watched.show(Session(cluster))
         page = watched.page
         watched.screenshot(f"labels-{cluster.protocol.name}-{cluster.labels[0]}")
-        page.click(f"[data-node='{cluster.members + 1}']")
+        page.click(f"[data-node='{cluster.protocol.nodes + 1}']")
         expect_text(page, ".el-declared", re.compile(rf"(node |holder |\(){cluster.leader}\b"))
         page.keyboard.press("Escape")
         page.keyboard.press("Home")

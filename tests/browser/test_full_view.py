@@ -306,7 +306,7 @@ def test_the_declared_values_and_labels_are_shown(browser: Any, name: str) -> No
     session = Session(cluster)
     nodes = session.answer({"do": "state"})["snapshot"]["nodes"]
     values = {n: node["values"] for n, node in nodes.items() if node["values"]}
-    assert str(cluster.actors) in values
+    assert str(len(cluster.labels)) in values
     rows = session.answer({"do": "rows", "first": 0, "last": 1000})["rows"]
     with Watched(browser) as watched:
         watched.show(session)
@@ -316,9 +316,9 @@ def test_the_declared_values_and_labels_are_shown(browser: Any, name: str) -> No
             for value in declared:
                 text = f"{value['name']} {value['text']}"
                 expect_text(page, f".el-inspector tr:nth-child({int(n) + 1})", text)
-        last = values[str(cluster.actors)][0]
+        last = values[str(len(cluster.labels))][0]
         for item in last.get("items", [last]):
-            expect_text(page, f"[data-node='{cluster.actors}']", item["text"])
+            expect_text(page, f"[data-node='{len(cluster.labels)}']", item["text"])
         drawn = page.locator(".el-space-time .el-message text")
         expect(drawn.first).to_be_visible()
         assert set(drawn.all_text_contents()) <= {row.get("label") for row in rows}

@@ -293,7 +293,7 @@ class Run(ReplayedRun):
         cluster = Cluster.__new__(Cluster)
         cluster._start(self._protocol, config, True)
         if not any(step["step"] == "start" for step in self.steps):
-            for _ in range(cluster.actors):
+            for _ in range(len(cluster.labels)):
                 cluster.step()
         if self.cut is not None:
             take(cluster, {"step": "partition", "groups": self.cut, "one_way": False})

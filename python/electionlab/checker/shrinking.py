@@ -98,7 +98,7 @@ def by_hand(original: Cluster, *, record: bool) -> Cluster:
     config["actions"] = []
     cluster = Cluster.__new__(Cluster)
     cluster._start(original.protocol, config, record)
-    for _ in range(cluster.actors):
+    for _ in range(len(cluster.labels)):
         cluster.step()
     return cluster
 
@@ -283,7 +283,7 @@ def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T
 def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
     """Returns the number of the first event after which ``holds(cluster)`` is false, or None."""
     past = cluster.fork()
-    for event in range(cluster.actors, cluster.event_count + 1):
+    for event in range(len(cluster.labels), cluster.event_count + 1):
         past.seek(event)
         if not holds(past):
             return event
@@ -332,7 +332,7 @@ def shrink(run: Trace | Cluster | Run, invariant: str | Holds | None = None) -> 
             f"run={run!r}: must be an electionlab.Cluster, a Trace or a run that the checker found"
         )
     cluster = run if isinstance(run, Cluster) else run.replay()
-    if not cluster.records:
+    if not cluster._records:
         raise ValueError("run: was not recorded; make the cluster with record=True")
     if callable(invariant):
         name = getattr(invariant, "__name__", "the invariant")

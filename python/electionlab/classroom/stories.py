@@ -245,7 +245,7 @@ def partition() -> Story:
     friend = old % 5 + 1
     cluster.partition([old, friend], [n for n in range(1, 6) if n not in (old, friend)])
     split = cluster.event_count
-    cluster.run(lambda c: c.acting_leaders == 2)
+    cluster.run(lambda c: len(c.acting_leaders) == 2)
     new, second = cluster.leader or 0, cluster.event_count
     cluster.run_for(60)
     for node in (old, new):

@@ -555,7 +555,7 @@ class Cluster(Interventions, _core.Cluster):
 
     def _nodes_not_following(self, leader: Label) -> list[Label]:
         """Returns the live nodes, services apart, that do not follow ``leader``."""
-        views = ((node, *self.view(node)) for node in self.labels[: self.members])
+        views = ((node, *self.view(node)) for node in self.labels[: self.protocol.nodes])
         absent = ("down", "paused")
         return [node for node, role, its, _ in views if role not in absent and its != leader]
 
@@ -793,7 +793,7 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run has no such event, or is not recorded.
         """
-        super().seek(whole_number("event", event, 0, self.last_event))
+        super().seek(whole_number("event", event, 0, self._last_event))
         self._last_action = None
 
     def peek(self, action: Mapping[str, Any] | PendingEvent | None = None) -> list[str]:
@@ -912,7 +912,7 @@ class Cluster(Interventions, _core.Cluster):
         return cast("Self", replay.load_cluster(path, protocol=protocol, cluster_type=cls))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        if not self.records:
+        if not self._records:
             raise ValueError("a cluster with record=False cannot be pickled")
         made_by = (self._recipe(), self.protocol, self.fingerprint)
         return type(self)._from_pickle, made_by, self._own_attributes() or None
@@ -993,7 +993,7 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run is not recorded.
         """
-        if not self.records:
+        if not self._records:
             raise ValueError("trace: a cluster with record=False has no trace")
         about = {
             "messages": {name: [] for name in self.protocol._names("messages")}
@@ -1006,7 +1006,7 @@ class Cluster(Interventions, _core.Cluster):
             "timers": self.protocol._names("timers")
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),
-            "actors": self.actors,
+            "actors": len(self.labels),
             "services": [self.actor_kind(node) for node in self.labels[self.protocol.nodes :]],
             "labels": self.labels,
             "object": self.protocol,
@@ -1158,7 +1158,7 @@ class Cluster(Interventions, _core.Cluster):
 
         return (
             f"<div><b>{html.escape(repr(self))}</b><br>{plot.cluster_html(self)}"
-            f"<details><summary>{self.actors:,} nodes</summary>"
+            f"<details><summary>{len(self.labels):,} nodes</summary>"
             f"{self.nodes._repr_html_()}</details></div>"
         )
 

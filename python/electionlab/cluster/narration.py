@@ -119,7 +119,7 @@ def outcome_of(cluster: Cluster) -> dict[str, Any]:
     return {
         "leader": leader,
         "epoch": cluster.node(leader).epoch if leader is not None else None,
-        "acting_leaders": cluster.acting_leaders,
+        "acting_leaders": len(cluster.acting_leaders),
         "agreed": cluster.agreed,
         "views": {node.node: node.leader for node in cluster.nodes.values() if node.role != "down"},
         "explanation": cluster.explain(),

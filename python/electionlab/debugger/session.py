@@ -51,12 +51,12 @@ class Session:
     ) -> None:
         if not isinstance(cluster, Cluster):
             raise ValueError(f"cluster={cluster!r}: must be an electionlab.Cluster")
-        if not cluster.records:
+        if not cluster._records:
             raise ValueError("cluster: must have record=True; one with record=False cannot go back")
         places = places_of(cluster.trace, positions)
         options = {
             "by_hand": by_hand,
-            "bookmarks": checked_bookmarks(bookmarks, cluster.last_event),
+            "bookmarks": checked_bookmarks(bookmarks, cluster._last_event),
             "appearance": {"positions": places},
         }
         self._core = _core.make_session(cluster, options)

@@ -101,6 +101,6 @@ def _judge_predicate(answer: Callable[[Any], bool]) -> Judgement:
         shown.append((f"a cluster {after_ms} ms after a partition heals", cluster))
     for what, cluster in shown:
         said = answer(list(cluster.nodes.values()))
-        if said is not (cluster.acting_leaders > 1):
+        if said is not (len(cluster.acting_leaders) > 1):
             return wrong(f"your function returns {said} for {what}.", cluster)
     return right(f"your function gave the correct result for all {len(shown)} clusters.")

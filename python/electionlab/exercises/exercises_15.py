@@ -34,7 +34,7 @@ def _leader_on_each_side() -> Finding:
     cluster = Cluster(PROTOCOLS["raft"](nodes=_NODES), seed=1)
     cluster.partition([1, 2], [3, 4, 5])
     cluster.run(until=1500)
-    return Finding(cluster.acting_leaders > 1, "nodes 1 and 2 never win an election", cluster)
+    return Finding(len(cluster.acting_leaders) > 1, "nodes 1 and 2 never win an election", cluster)
 
 
 def _tokens_leave_one_leader() -> Finding:

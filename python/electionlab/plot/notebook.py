@@ -65,7 +65,7 @@ def cluster_html(cluster: Cluster) -> str:
     Returns:
         An HTML image, or "" if the cluster has too many nodes to draw.
     """
-    if cluster.actors > _MAX_NODES:
+    if len(cluster.labels) > _MAX_NODES:
         return ""
     return image_html(
         lambda ax: plot_cluster(cluster, ax=ax), width_in=4.6, height_in=4.45, alt=f"{cluster!r}"

@@ -82,7 +82,7 @@ class Scene:
 
 def scene_of(cluster: Cluster) -> Scene:
     """Returns the current state of a cluster."""
-    protocol, members, labels = cluster.protocol, cluster.members, cluster.labels
+    protocol, members, labels = cluster.protocol, cluster.protocol.nodes, cluster.labels
     ids: dict[Any, int] = {label: node for node, label in enumerate(labels, 1)}
     nodes = {label: cluster.node(label) for label in labels}
     messages = []

@@ -379,7 +379,7 @@ def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
         assert one.get_title(loc="left").startswith(panel.title)
         if isinstance(panel, Timeline):
             assert panel.cluster in found.clusters
-            assert len(one.get_yticks()) == found.clusters[panel.cluster].actors
+            assert len(one.get_yticks()) == len(found.clusters[panel.cluster].labels)
         elif isinstance(panel, Bars):
             drawn = sorted(p.get_width() for p in one.patches if isinstance(p, Rectangle))
             given = sorted(v for series in panel.values.values() for v in series.values())

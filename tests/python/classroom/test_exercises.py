@@ -205,7 +205,7 @@ def test_the_run_is_the_one_that_the_verdict_speaks_of() -> None:
     assert exercises.judge("4.1", [1, 2, 3, 4]).run.node(3).role == "candidate"
     assert exercises.judge("2.2", 120).run.violations
     assert exercises.judge("2.2", 200).run.protocol.options["answer_timeout_ms"] == 199
-    assert exercises.judge("6.3", [[1, 2], [3, 4]]).run.acting_leaders == 2
+    assert len(exercises.judge("6.3", [[1, 2], [3, 4]]).run.acting_leaders) == 2
     assert exercises.judge("4.1", [1, 2, 4]).run is None
 
 

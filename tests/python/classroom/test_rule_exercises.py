@@ -120,7 +120,7 @@ def test_a_wrong_rule_gets_a_run_that_replays(case: str) -> None:
     assert judgement.run.name == invariant
     cluster = judgement.run.cluster()
     if invariant.startswith("one_leader"):
-        assert cluster.acting_leaders == 2
+        assert len(cluster.acting_leaders) == 2
     if name == "2.4":
         assert cluster.node(4).role == "down"
 

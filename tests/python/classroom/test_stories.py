@@ -47,7 +47,7 @@ def timer_ran_out(moment: Moment, node: str, timer: str) -> bool:
 
 # Patterns of sentences, each with a check on the run. Every matching check must hold.
 CLAIMS: list[tuple[str, Callable[..., bool]]] = [
-    (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].members >= COUNTS[n]),
+    (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].protocol.nodes >= COUNTS[n]),
     (r"[Nn]ode (\d) (?:still )?(?:crashes)", lambda m, n: role(m[0], n) == "down" != role(m[1], n)),
     (r"Node (\d) freezes", lambda m, n: role(m[0], n) == "paused" != role(m[1], n)),
     (
@@ -65,11 +65,11 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"leads? term (\d)", lambda m, t: m[0].node(m[0].leader).epoch == int(t)),
     (
         r"^(Three) of (five) votes",
-        lambda m, k, n: votes(m[0], m[0].leader) == COUNTS[k] and m[0].members == COUNTS[n],
+        lambda m, k, n: votes(m[0], m[0].leader) == COUNTS[k] and m[0].protocol.nodes == COUNTS[n],
     ),
     (
         r"Node (\d) has (three) of (\w+) votes",
-        lambda m, x, k, n: votes(m[0], x) == COUNTS[k] and m[0].members == COUNTS[n],
+        lambda m, x, k, n: votes(m[0], x) == COUNTS[k] and m[0].protocol.nodes == COUNTS[n],
     ),
     (
         r"Node (\d) (?:times out|hears no heartbeat)",
@@ -171,7 +171,7 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     assert at(story, "The list is back").node(2).leader == 4
     story = story_named("partition")
     two = at(story, "Node 4 has three of five")
-    assert two.acting_leaders == 2
+    assert len(two.acting_leaders) == 2
     old, new = 5, 4
     read = at(story, "A client asks")
     for node in (old, new):
@@ -179,7 +179,7 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     answered = at(story, "Node 4 hears from a majority")
     assert reads(answered, new)["answered"] == 1
     assert reads(answered, old) == reads(read, old)
-    assert at(story, "Term 2 is newer").acting_leaders == 1
+    assert len(at(story, "Term 2 is newer").acting_leaders) == 1
     story = story_named("paxos")
     assert in_flight(at(story, "Node 2 has promised"), "Nack", "2", "1")
     assert at(story, "Node 1 tries again").leader is None
@@ -194,7 +194,7 @@ def test_the_nodes_and_messages_that_a_story_mentions_match_its_run() -> None:
     assert not in_flight(at(story, "The resource has already"), "WriteReply", "5", "1")[0][
         "accepted"
     ]
-    assert late.acting_leaders == 2
+    assert len(late.acting_leaders) == 2
 
 
 def reads(cluster: el.Cluster, node: int) -> dict[str, int]:

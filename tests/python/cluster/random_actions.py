@@ -10,8 +10,8 @@ import electionlab as el
 
 def some_action(cluster: el.Cluster, rng: random.Random) -> el.actions.Action:
     """Any action that is allowed now."""
-    node = rng.randint(1, cluster.actors)
-    other = rng.randint(1, cluster.actors - 1)
+    node = rng.randint(1, len(cluster.labels))
+    other = rng.randint(1, len(cluster.labels) - 1)
     other += other >= node
     actions: list[Any] = [
         lambda: el.actions.crash(node),

@@ -44,7 +44,7 @@ def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str)
         cluster = el.Cluster(protocol, seed=1, machine=machine)
         for number in range(1, 13):
             cluster.run(until=1500 * number)
-            node = number % cluster.actors + 1
+            node = number % len(cluster.labels) + 1
             cluster.set_clock(node, offset_ms=step_ms * (1 + number % 3))
             if number in (4, 8):
                 cluster.crash("leader", restart_after_ms=700)

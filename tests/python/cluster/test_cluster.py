@@ -31,7 +31,7 @@ def test_step_returns_one_event_with_named_fields() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     events = [cluster.step() for _ in range(40)]
     assert [e.step for e in events if e] == list(range(1, 41))
-    assert cluster.event_count == cluster.last_event == 40
+    assert cluster.event_count == cluster._last_event == 40
     kinds = {e.kind for e in events if e}
     assert {"start", "timer", "deliver"} <= kinds
     for event in events:
@@ -118,20 +118,20 @@ def test_run_stops_at_a_named_outcome() -> None:
     assert cluster.run(stop="no_leader")
     assert cluster.event_count == 0
     assert cluster.run(stop="leader")
-    assert cluster.acting_leaders == 1
+    assert len(cluster.acting_leaders) == 1
     assert not cluster.agreed
     assert cluster.run(stop="agreement")
     assert cluster.agreed
     assert [n.leader for n in cluster.nodes.values()] == 3 * [cluster.leader]
     cluster.at(cluster.now + 100, el.actions.crash("leader"))
     assert cluster.run_for(1000, stop="no_leader")
-    assert cluster.acting_leaders == 0
+    assert len(cluster.acting_leaders) == 0
     assert not cluster.run(cluster.now + 500, stop="violation")
     split = settled(el.Bully(4), one_leader_at_a_time=True)
     split.partition([1, 2], [3, 4])
     assert split.run_for(5000, stop="violation")
     assert split.violations[-1]["invariant"] == "one_leader_at_a_time"
-    assert split.acting_leaders == 2
+    assert len(split.acting_leaders) == 2
 
 
 @pytest.mark.parametrize("protocol", ENGINE)
@@ -290,7 +290,7 @@ def test_a_node_exposes_its_fields_by_name() -> None:
     with pytest.raises(KeyError, match=r"'trem': .*his node has current_term, voted_for"):
         leader["trem"]
     assert cluster.view(leader.node) == ("leader", leader.node, 1)
-    assert cluster.live_members == 3
+    assert len(cluster.live_members) == 3
 
 
 def test_metrics_and_reports_are_tables() -> None:
@@ -535,19 +535,19 @@ def test_subclasses_are_preserved(tmp_path: Path) -> None:
 def test_a_run_call_that_executes_no_event_keeps_the_redo_history() -> None:
     cluster = settled(el.Raft(3))
     cluster.run_for(100)
-    last, end = cluster.last_event, whole_state(cluster)
+    last, end = cluster._last_event, whole_state(cluster)
     cluster.undo(5)
     assert cluster.run_until_leader()
     assert cluster.run_until_leader(agreed=True)
     assert cluster.run(cluster.now) is False
     assert cluster.run(max_events=0) is False
     assert cluster.run(stop="leader")
-    assert cluster.last_event == last
+    assert cluster._last_event == last
     cluster.seek(last)
     assert whole_state(cluster)["trace"] == end["trace"]
     cluster.undo(5)
     assert cluster.run(cluster.now + 1, max_events=0) is False
-    assert cluster.last_event >= cluster.event_count
+    assert cluster._last_event >= cluster.event_count
 
 
 # --- threads and signals --------------------------------------------------------------------------
@@ -648,7 +648,7 @@ def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
     assert 0 < events < 10**9
     cluster.run(max_events=10)
     assert cluster.event_count == events + 10
-    if cluster.records:
+    if cluster._records:
         cluster.undo(20)
         assert cluster.event_count == events - 10
 

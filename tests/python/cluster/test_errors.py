@@ -365,11 +365,11 @@ def test_refused_calls_change_nothing(
     call: Callable[[el.Cluster], Any], says: str, cluster: el.Cluster
 ) -> None:
     state = whole_state(cluster)
-    last = cluster.last_event
+    last = cluster._last_event
     with pytest.raises(ValueError, match=says):
         call(cluster)
     assert whole_state(cluster) == state
-    assert cluster.last_event == last
+    assert cluster._last_event == last
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ def test_crash_loses_memory_and_restart_brings_the_disk_back() -> None:
     assert cluster.node(leader)["voted_for"] == leader  # type: ignore[arg-type]
     assert took(cluster, "restart") == 1
     assert cluster.run_until_leader(agreed=True)
-    assert cluster.live_members == 3
+    assert len(cluster.live_members) == 3
 
 
 def test_a_crash_can_schedule_a_restart_and_lose_the_disk() -> None:
@@ -267,7 +267,7 @@ def test_faults_can_apply_before_the_first_event() -> None:
     assert leader.node != 3
     cluster.restart(3)
     assert cluster.run_until_leader(agreed=True)
-    assert cluster.live_members == 3
+    assert len(cluster.live_members) == 3
     assert whole_state(cluster.trace.replay()) == whole_state(cluster)
     for action in (
         el.actions.crash("leader"),
@@ -406,7 +406,7 @@ def test_random_faults_are_injected_and_repaired(kind: str) -> None:
     faults = [t for t in times if t < 3000]
     assert min(faults[1:]) >= 500
     assert max(times) < 3100
-    assert cluster.live_members == 5
+    assert len(cluster.live_members) == 5
     assert run(1).trace.hash == cluster.trace.hash
     assert run(2).trace.hash != cluster.trace.hash
     assert run(1, plan_seed=9).trace.hash != cluster.trace.hash
@@ -417,7 +417,7 @@ def test_unrepaired_random_crashes_stop_when_only_keep_up_nodes_are_left() -> No
     cluster = el.Cluster(el.Bully(5), seed=1)
     cluster.at_random(el.actions.crash("random"), every_ms=50, repair_after_ms=False, keep_up=2)
     cluster.run_for(3000)
-    assert cluster.live_members == 2
+    assert len(cluster.live_members) == 2
     assert took(cluster, "crash") == 3
     assert took(cluster, "restart") == 0
     counts = cluster.fault_report["actions"]["crash"]

@@ -48,7 +48,7 @@ def test_an_isolated_leader_is_not_waited_for() -> None:
     followed = cluster.run_until_new_leader(agreed=True)
     assert followed == elected
     assert followed.at_ms > elected.at_ms
-    assert (cluster.acting_leaders, cluster.agreed) == (2, False)
+    assert (len(cluster.acting_leaders), cluster.agreed) == (2, False)
 
 
 def test_the_new_leader_may_rank_below_an_old_one_that_still_acts() -> None:

@@ -32,7 +32,7 @@ def warm(protocol: Any, leader: Any = 1, **settings: Any) -> el.Cluster:
 
 def smallest_quorums(cluster: el.Cluster) -> list[str]:
     found: list[set[int]] = []
-    for size in range(cluster.actors + 1):
+    for size in range(len(cluster.labels) + 1):
         for nodes in map(set, itertools.combinations(cluster.nodes, size)):
             if cluster.has_quorum(nodes) and not any(known < nodes for known in found):
                 found.append(nodes)
@@ -300,13 +300,13 @@ def test_random_crashes_can_keep_exactly_a_quorum_up(seed: int) -> None:
     ("protocol", "fewest"), [(el.Raft(3), 2), (el.Raft(7), 4), (el.Lease(3), 2)], ids=repr
 )
 def test_the_crashes_of_a_comparison_leave_a_majority(protocol: Any, fewest: int) -> None:
-    actors = el.Cluster(protocol).actors
+    actors = len(el.Cluster(protocol).labels)
     faults = FAULTS["crash"].during(FaultContext(1, 4000, protocol.nodes, actors, 1))
     cluster = el.Cluster(protocol, seed=1, record=False, **faults)
     cluster.run(until=0.001)
     seen = set()
     while cluster.now < 4000 and cluster.step():
-        seen.add(cluster.live_members)
+        seen.add(len(cluster.live_members))
     assert min(seen) == fewest
 
 

@@ -243,7 +243,12 @@ def test_an_unexpected_message_does_not_crash_the_engine() -> None:
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
         for kind in protocol.about["messages"]:
-            for sender, receiver in ((1, 2), (3, 1), (cluster.actors, 2), (2, cluster.actors)):
+            for sender, receiver in (
+                (1, 2),
+                (3, 1),
+                (len(cluster.labels), 2),
+                (2, len(cluster.labels)),
+            ):
                 if sender != receiver:
                     cluster.send(kind["name"], sender, receiver)
             cluster.run_for(20)

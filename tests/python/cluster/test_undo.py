@@ -82,7 +82,7 @@ class Program:
 
     def step_and_undo(self) -> None:
         before = mark(self.cluster)
-        last = self.cluster.last_event
+        last = self.cluster._last_event
         if self.cluster.step() is not None:
             self.cluster.undo()
         assert mark(self.cluster) == before
@@ -90,7 +90,7 @@ class Program:
             self.marks = {k: v for k, v in self.marks.items() if k <= before[2]}
 
     def seek(self) -> None:
-        known = [k for k in self.marks if k <= self.cluster.last_event]
+        known = [k for k in self.marks if k <= self.cluster._last_event]
         target = self.rng.choice(known)
         self.cluster.seek(target)
         assert mark(self.cluster) == self.marks[target]
@@ -101,7 +101,7 @@ class Program:
         action = some_action(self.cluster, self.rng)
         assert self.cluster.peek(action)
         assert mark(self.cluster) == before
-        if self.cluster.last_event == before[2]:
+        if self.cluster._last_event == before[2]:
             size = len(self.cluster.trace)
             self.cluster.step()
             lines = list(self.cluster.trace.lines())[size:]
@@ -127,7 +127,7 @@ class Program:
             assert mark(self.cluster) == forked
             self.marks = {self.cluster.event_count: forked}
         else:
-            self.marks = {k: v for k, v in self.marks.items() if k <= self.cluster.last_event}
+            self.marks = {k: v for k, v in self.marks.items() if k <= self.cluster._last_event}
 
     def replay(self) -> None:
         again = self.cluster.trace.replay()
@@ -268,25 +268,25 @@ def test_undone_events_can_be_redone_until_the_run_diverges() -> None:
     cluster.run_for(500)
     last, state = cluster.event_count, whole_state(cluster)
     cluster.undo(last)
-    assert (cluster.now, cluster.event_count, cluster.last_event) == (0.0, 0, last)
+    assert (cluster.now, cluster.event_count, cluster._last_event) == (0.0, 0, last)
     cluster.seek(last)
     assert whole_state(cluster) == state
     cluster.undo(10)
     cluster.step()
-    assert cluster.last_event == last - 9
+    assert cluster._last_event == last - 9
     with pytest.raises(ValueError, match=f"event={last}: must be a whole number from 0 to"):
         cluster.seek(last)
 
 
 def test_a_refused_action_keeps_the_redo_history() -> None:
     cluster = settled(el.Raft(3))
-    last = cluster.last_event
+    last = cluster._last_event
     cluster.undo(3)
     with pytest.raises(ValueError, match=r"crash.node=9"):
         cluster.crash(9)
     with pytest.raises(ValueError, match="message=99999: is not in flight"):
         cluster.drop(99999)
-    assert cluster.last_event == last
+    assert cluster._last_event == last
     cluster.seek(last)
 
 
@@ -299,7 +299,7 @@ def test_undo_and_replay_preserve_time_that_passed_without_events() -> None:
     state = whole_state(cluster)
     cluster.undo()
     assert cluster.now == 20.0
-    cluster.seek(cluster.last_event)
+    cluster.seek(cluster._last_event)
     assert whole_state(cluster) == state
     assert whole_state(cluster.trace.replay()) == state
 
@@ -350,7 +350,7 @@ def test_a_pickle_does_not_grow_with_the_run() -> None:
 def test_an_unrecorded_cluster_refuses_to_undo() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, record=False)
     cluster.run_until_leader()
-    assert not cluster.records
+    assert not cluster._records
     for refused in [
         lambda: cluster.undo(),
         lambda: cluster.seek(0),
@@ -469,7 +469,7 @@ def test_reading_the_trace_does_not_change_it(seed: int) -> None:
             if what == 1:
                 cluster.undo(min(back, cluster.event_count))
             elif what == 2:
-                cluster.seek(min(cluster.event_count + ahead, cluster.last_event))
+                cluster.seek(min(cluster.event_count + ahead, cluster._last_event))
             elif what == 3:
                 cluster.run_for(ms)
             elif what == 4:

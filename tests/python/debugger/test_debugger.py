@@ -33,7 +33,7 @@ def ask(s: Session, do: str, **request: Any) -> dict[str, Any]:
 def test_every_protocol_can_be_stepped_forward_and_back(name: str) -> None:
     s = session(el.protocols.PROTOCOLS[name](nodes=3))
     first = ask(s, "hello")
-    assert first["about"]["actors"] == s.cluster.actors
+    assert first["about"]["actors"] == len(s.cluster.labels)
     seen = [first["snapshot"]]
     for _ in range(25):
         reply = ask(s, "step")
@@ -144,7 +144,7 @@ def test_a_fork_starts_an_independent_branch_at_the_current_event() -> None:
     ask(s, "step")
     reply = ask(s, "act", actions=[{"action": "pause", "node": 1}])
     assert [b["last"] for b in reply["branches"]] == [end, 5]
-    assert s.branches[0].last_event == end
+    assert s.branches[0]._last_event == end
 
 
 def test_advance_replays_recorded_events_before_it_simulates_new_ones() -> None:

@@ -55,7 +55,7 @@ def test_every_option_works_node_by_node_or_is_refused(name: str) -> None:
     """Giving a value to every node is the same as giving it to the protocol."""
     make = el.protocols.PROTOCOLS[name]
     base = make(3)
-    everyone = range(1, el.Cluster(base).actors + 1)
+    everyone = range(1, len(el.Cluster(base).labels) + 1)
     for option in make.about["options"]:
         for value in other_values(option, base.options[option["name"]]):
             change, refusal = {option["name"]: value}, ""

@@ -464,7 +464,7 @@ def test_paused_leaders_stale_write_is_refused_with_tokens() -> None:
 def test_services_are_numbered_after_the_members() -> None:
     cluster = el.Cluster(LeaseElection(3, fencing=True), seed=3)
     cluster.run_until_leader(agreed=True)
-    assert (cluster.members, cluster.actors) == (3, 5)
+    assert (cluster.protocol.nodes, len(cluster.labels)) == (3, 5)
     assert [n.kind for n in cluster.nodes.values()] == [
         "member",
         "member",
@@ -599,7 +599,7 @@ def test_a_handlers_exception_propagates_and_the_cluster_keeps_its_state(drive: 
         cluster.crash(2)
     twin = cluster.fork()
     state = whole_state(cluster)
-    last = cluster.last_event
+    last = cluster._last_event
     protocol.arm(cluster)
     expected = ValueError if drive == "restart" else HandlerError
     with pytest.raises(expected) as error:
@@ -611,7 +611,7 @@ def test_a_handlers_exception_propagates_and_the_cluster_keeps_its_state(drive: 
         del protocol.on_restart
     if drive in ("fire", "deliver", "restart", "peek"):  # refused as a whole
         assert whole_state(cluster) == state
-        assert cluster.last_event == last
+        assert cluster._last_event == last
     elif drive == "at":
         twin.at(twin.now + 0.001, el.actions.fire(2, "tick"))
     assert len(cluster.trace.columns["step"]) == len(cluster.trace)
@@ -630,13 +630,13 @@ def test_the_redo_history_survives_a_failing_action() -> None:
     protocol = Fragile(3, raise_error)
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(60)
-    last, end = cluster.last_event, whole_state(cluster)
+    last, end = cluster._last_event, whole_state(cluster)
     cluster.undo(10)
     protocol.arm(cluster)
     with pytest.raises(HandlerError):
         cluster.fire(2, "tick")
     protocol.disarm()
-    assert cluster.last_event == last
+    assert cluster._last_event == last
     cluster.seek(last)
     assert whole_state(cluster) == end
 

@@ -474,7 +474,7 @@ def test_bars_match_the_roles_in_the_trace(protocol: Any, seed: int) -> None:
 def test_drawn_cuts_match_the_clusters_cuts(protocol: Any, seed: int) -> None:
     cluster = random_faults(protocol, seed)
     spans = timeline.cut_spans(cluster.trace)
-    pairs = list(itertools.permutations(range(1, cluster.actors + 1), 2))
+    pairs = list(itertools.permutations(range(1, len(cluster.labels) + 1), 2))
     rng = np.random.default_rng(seed)
     for event in sorted(rng.integers(0, cluster.event_count, 25).tolist()):
         cluster.seek(event)
@@ -572,7 +572,7 @@ def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
 def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
     cluster = two_leaders()
     events = range(cluster.event_count)
-    assert any(cluster.seek(event) or cluster.acting_leaders == 2 for event in events)
+    assert any(cluster.seek(event) or len(cluster.acting_leaders) == 2 for event in events)
     cluster.crash(1)
     before = cluster.fingerprint
     ax = cluster.plot()

@@ -25,7 +25,7 @@ class Group(el.Cluster):
 
     def exchange(self, *nodes: int, until: Any = lambda: False) -> None:
         """Delivers messages to the given nodes, or to all, in the order in which they were sent."""
-        nodes = nodes or tuple(range(1, self.members + 1))
+        nodes = nodes or tuple(range(1, self.protocol.nodes + 1))
         while not until():
             ready = [p for p in self.pending if p.node in nodes and p.timer == "written"]
             ready += sorted((p for n in nodes for p in self.in_flight(n)), key=lambda p: p.message)

@@ -287,7 +287,7 @@ def test_scheduled_and_replayed_actions_do_not_warn() -> None:
         cluster.act(never)
     assert cluster.fault_report["actions"]["restart"]["effective"] == 0
     cluster.seek(0)
-    cluster.seek(cluster.last_event)
+    cluster.seek(cluster._last_event)
     assert pickle.loads(pickle.dumps(cluster)).trace.replay().now == 500
 
 

@@ -105,7 +105,7 @@ def _height_in(result: CaseResult, panel: Panel) -> float:
         return max(0.36, 0.2 * len(panel.values)) * max(map(len, panel.values.values()))
     if isinstance(panel, Shares):
         return 2.6
-    lanes = result.clusters[panel.cluster].actors
+    lanes = len(result.clusters[panel.cluster].labels)
     return max((0.62 if panel.messages else 0.36) * lanes, 2.5)
 
 

@@ -277,7 +277,7 @@ class _Brokers:
         partition leader where one is needed.
         """
         if self.sessions != self.up:
-            service = self.cluster.node(self.cluster.actors).disk["service"]
+            service = self.cluster.node(self.cluster.labels[-1]).disk["service"]
             self.sessions = {session["client"] for session in service["sessions"]}
         for partition in self.partitions:
             before = partition.epoch
@@ -477,7 +477,7 @@ def _count_stale_overwrites(cluster: Cluster) -> tuple[int, float]:
     offered = stored = highest = times = 0
     since, older_ms = 0.0, 0.0
     for row in range(len(trace)):
-        if columns["node"][row] != cluster.actors:
+        if columns["node"][row] != len(cluster.labels):
             continue
         kind, message = kinds[columns["kind"][row]], columns["message_kind"][row]
         fields = trace.message(row) or {}

@@ -191,7 +191,7 @@ def _count_sent(
         columns[name][first:last] for name in ("kind", "node", "peer", "message_kind")
     )
     sent = (kind == trace.row_kinds.index("send")) & (node != leader_id)
-    sent &= (peer != leader_id) | (node <= cluster.members)
+    sent &= (peer != leader_id) | (node <= cluster.protocol.nodes)
     names = trace.message_kinds
     return Counter(
         (names[what], bool(to == leader_id))

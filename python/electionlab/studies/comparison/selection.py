@@ -55,7 +55,7 @@ def faulty_cluster(
 def end_faults(cluster: Cluster) -> None:
     """Heals all links, restarts every crashed member, and resumes every paused member."""
     cluster.heal()
-    for node in list(cluster.nodes.values())[: cluster.members]:
+    for node in list(cluster.nodes.values())[: cluster.protocol.nodes]:
         if node.role == "down":
             cluster.restart(node.node)
         elif node.role == "paused":

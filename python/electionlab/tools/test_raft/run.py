@@ -345,7 +345,7 @@ class _Test:
                 if _broken_rule(again) == _broken_rule(outcome):
                     shortest, finished = again, go_on(0)
         cluster = shortest.cluster
-        if cluster.records and cluster.history.broken:
+        if cluster._records and cluster.history.broken:
             cluster, finished = shrunk(cluster, program._replicas)
         if not finished:
             self._notes.append("shrinking stopped early, so some steps may be needless")
@@ -355,7 +355,7 @@ class _Test:
                 "a node restarted, and the program stored nothing in this run. If you have not "
                 "written that part yet, test the rest with --no-restarts (restarts=False in Python)"
             )
-        found = {"verdict": "failed", "cluster": cluster if cluster.records else None}
+        found = {"verdict": "failed", "cluster": cluster if cluster._records else None}
         if shortest.stall and not cluster.history.broken:
             return found | shortest.stall._asdict()
         history = cluster.history
@@ -385,7 +385,7 @@ class _Test:
             if cluster := program.playing():
                 found["steps"] = tuple(Story(cluster.history).sentences)
                 found["cluster"] = (
-                    cluster if cluster.records else self._replay_with_trace(program, cluster)
+                    cluster if cluster._records else self._replay_with_trace(program, cluster)
                 )
         return found | {"verdict": "failed", "rule": _RULE_BY_ERROR_KIND[error.kind]}
 

@@ -108,4 +108,4 @@ def test_a_stall_shrinks_to_the_faults_that_it_needs(impatient):
         shrunk = found.shrink(lambda: True)
         without_faults = progress.SCHEDULES["bare-majority"].play(program, 1, False)
     assert shrunk.stall == without_faults.stall != found.stall
-    assert shrunk.cluster.records
+    assert shrunk.cluster._records
