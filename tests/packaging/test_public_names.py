@@ -145,6 +145,34 @@ def test_jedi_completes_every_public_name(tmp_path: Path, monkeypatch: pytest.Mo
         assert names - {each.name for each in offered} == set(), expression
 
 
+def test_jedi_knows_the_arguments_of_an_action(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(jedi.settings, "cache_directory", str(tmp_path))
+    project = jedi.Project(tmp_path, added_sys_path=[str(PACKAGE.parent)])
+    code = "import electionlab as el\nel.Cluster(el.Raft(3)).crash("
+    script = jedi.Script(code, project=project, environment=jedi.InterpreterEnvironment())
+    assert {"node", "restart_after_ms"} <= {p.name for p in script.get_signatures()[0].params}
+
+
+def _node() -> str:
+    # Pyright's own launcher would download Node.js. Playwright already brings one.
+    return shutil.which("node") or str(files("playwright") / "driver/node")
+
+
+@pytest.mark.slow
+def test_pyright_accepts_a_script_that_runs(tmp_path: Path) -> None:
+    (tmp_path / "electionlab").symlink_to(PACKAGE)
+    (tmp_path / "script.py").write_text(
+        "import electionlab as el\n"
+        "c = el.Cluster(el.Raft(['a', 'b'], priorities={'a': 1, 'b': 2}))\n"
+        "print(*c.violations, *c.acting_leaders, c.config['seed'], c.metrics.no_leader_ms)\n"
+    )
+    command = [_node(), str(files("pyright") / "dist/index.js"), "script.py"]
+    run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert run.returncode == 0, run.stdout
+
+
 class LanguageServer:
     """A minimal client of the Language Server Protocol."""
 
@@ -182,9 +210,7 @@ def pyright(tmp_path: Path) -> Iterator[LanguageServer]:
     site.mkdir(parents=True)
     (site / "electionlab").symlink_to(PACKAGE)
     (tmp_path / "pyrightconfig.json").write_text(json.dumps({"venvPath": ".", "venv": "venv"}))
-    # Pyright's own launcher would download Node.js. Playwright already brings one.
-    node = shutil.which("node") or str(files("playwright") / "driver/node")
-    command = [node, str(files("pyright") / "dist/langserver.index.js"), "--stdio"]
+    command = [_node(), str(files("pyright") / "dist/langserver.index.js"), "--stdio"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
             server = LanguageServer(process)

@@ -37,6 +37,7 @@ _SYNONYMS = {
     "back rewind reset": "undo seek",
     "schedule": "at",
     "submit append write put": "propose command",
+    "transfer transfer_leader move_leader hand_over step_down": "TransferLeadership",
     "add_node add_server join": "add_member",
     "to_pandas to_dataframe to_df df dataframe frame table summary results": "to_frame",
     "to_json to_jsonl dump export": "save",

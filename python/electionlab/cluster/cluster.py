@@ -29,7 +29,7 @@ from electionlab._util.validation import (
 )
 from electionlab.actions import Action, NodeLike
 from electionlab.cluster.interventions import Interventions
-from electionlab.cluster.no_effect import surprises, why_no_effect
+from electionlab.cluster.no_effect import not_started, surprises, why_no_effect
 from electionlab.cluster.outcomes import (
     Failover,
     Failovers,
@@ -154,10 +154,19 @@ def _log_end(node: Node) -> tuple[int, int]:
     return (node.log[-1].term, node.log[-1].index) if node.log else (0, 0)
 
 
-def _engine_property(name: str, text: str) -> Any:
-    """Turns the C++ engine's method ``name`` into a property with the docstring ``text``."""
-    ask = getattr(_core.Cluster, name)
-    return property(ask, doc=text)
+def _why_none_can_win(voters: Sequence[Node], barred: Mapping[Label, str]) -> str:
+    """Names a live Raft voter that blocks the election because it may not lead, or returns ""."""
+    if not voters:
+        return ""
+    newest = max(voters, key=lambda node: (_log_end(node), node.node not in barred))
+    if all(node.node in barred for node in voters):
+        return "every live voter is a witness or has priority 0"
+    if newest.node in barred:
+        return (
+            f"node {newest.node} has the newest log, but {barred[newest.node]}, so it neither "
+            "runs for election nor votes for the others"
+        )
+    return ""
 
 
 @explained
@@ -261,13 +270,20 @@ class Cluster(Interventions, _core.Cluster):
     # The event count and the seed of each fork with a seed that has led to this cluster.
     _fork_seeds: tuple[int, ...] = ()
 
-    config = _engine_property(
-        "config", "The network, machines, seed and schedule, including defaults."
-    )
-    fingerprint = _engine_property(
-        "fingerprint", "A 64-bit hash of all state that affects the future."
-    )
-    violations = _engine_property("violations", "Every broken invariant, as dictionaries.")
+    @property
+    def config(self) -> dict[str, Any]:  # type: ignore[override]
+        """The network, machines, seed and schedule, including defaults."""
+        return cast("dict[str, Any]", _core.Cluster.config(self))
+
+    @property
+    def fingerprint(self) -> int:  # type: ignore[override]
+        """A 64-bit hash of all state that affects the future."""
+        return _core.Cluster.fingerprint(self)
+
+    @property
+    def violations(self) -> list[dict[str, Any]]:  # type: ignore[override]
+        """Every broken invariant, as dictionaries."""
+        return cast("list[dict[str, Any]]", _core.Cluster.violations(self))
 
     @property
     def options(self) -> dict[str, Any]:  # type: ignore[override]
@@ -570,16 +586,21 @@ class Cluster(Interventions, _core.Cluster):
             like = "MultiPaxos" if self.protocol.name == "paxos" else "Bully or Raft"
             name = type(self.protocol).__name__
             reason = f"{name} elects only once; to replace a lost leader, use {like}"
-        witnesses = self.options.get("witnesses") if state == "no_leader" else None
-        if witnesses:
-            live = [n for n in self.nodes.values() if n.role in ("follower", "candidate")]
-            newest = max(live, key=lambda node: (_log_end(node), node.node not in witnesses))
-            if newest.node in witnesses:
-                reason += (
-                    f"; node {newest.node} has the newest log, but is a witness, so it neither "
-                    "runs for election nor votes for the others"
-                )
+        if state == "no_leader" and (barred := self._barred_from_leading()):
+            voters = [self.node(node) for node in self.live_members if self.is_voter(node)]
+            reason += f"; {why}" if (why := _why_none_can_win(voters, barred)) else ""
         return state, reason
+
+    def _barred_from_leading(self) -> dict[Label, str]:
+        """Returns the Raft nodes that vote but never run for election, each with the reason."""
+        protocol = self.protocol
+        if not isinstance(protocol, Protocol) or not {"witnesses", "priorities"} <= set(
+            protocol.options
+        ):
+            return {}
+        priorities = zip(self.labels, protocol.numbered().options["priorities"], strict=False)
+        barred = {node: "has priority 0" for node, priority in priorities if priority == 0}
+        return barred | dict.fromkeys(protocol.options["witnesses"], "is a witness")
 
     def explain(self) -> str:
         """Says in one sentence who leads, or why there is no leader or no agreement.
@@ -984,7 +1005,8 @@ class Cluster(Interventions, _core.Cluster):
 
         ``cluster.nodes[3]`` is node 3, and ``cluster.nodes.values()`` gives all states.
         """
-        return Nodes(self.node(n) for n in self.labels)
+        nodes = [self.node(label) for label in self.labels]
+        return Nodes(nodes, not_started(self) if any(n.role == "down" for n in nodes) else ())
 
     @property
     def trace(self) -> Trace:
@@ -1137,9 +1159,13 @@ class Cluster(Interventions, _core.Cluster):
 
     def _attribute_hints(self) -> dict[str, str]:
         metrics = self.metrics if "seed" in vars(self) else ()  # none before __init__
-        return {name: f'metrics["{name}"]' for name in metrics} | {
-            name: f"trace.{name}" for name in dir(Trace) if not name.startswith("_")
-        }
+        hints = {name: f'metrics["{name}"]' for name in metrics}
+        hints |= {name: f"trace.{name}" for name in dir(Trace) if not name.startswith("_")}
+        if metrics and isinstance(self.protocol, Protocol):
+            for command in self.protocol.about["commands"]:
+                fields = "".join(f", {field['name']}=..." for field in command["fields"])
+                hints[command["name"]] = f'command(node, "{command["name"]}"{fields})'
+        return hints
 
     def __repr__(self) -> str:
         leader = f"leader={self.leader!r}" if self.leader is not None else "no leader"
@@ -1199,12 +1225,17 @@ class Cluster(Interventions, _core.Cluster):
         )
 
     def plot(
-        self, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None
+        self,
+        *,
+        ax: Axes | None = None,
+        title: str | None = None,
+        legend: bool = True,
+        size: Size | None = None,
     ) -> Axes:
         """Draws the nodes with their links, roles, votes and messages; see `electionlab.plot`."""
         from electionlab import plot
 
-        return plot.plot_cluster(self, ax=ax, legend=legend, size=size)
+        return plot.plot_cluster(self, ax=ax, title=title, legend=legend, size=size)
 
     def plot_logs(
         self,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
 from electionlab import actions
 from electionlab._core import Event
 from electionlab._util.call_errors import explained
+from electionlab.actions import NodesLike
 
 P = ParamSpec("P")
 
@@ -66,7 +67,7 @@ class Interventions:
     tick = _as_method(actions.tick)
     when = _as_method(actions.when)
 
-    def partition(self, *groups: actions.NodesLike) -> Event:
+    def partition(self, *groups: NodesLike) -> Event:
         """Cuts every link between different groups. Earlier cuts stay until `heal`.
 
         A member that is in no group keeps its links, and a ``UsageWarning`` says so. For a partial

@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+from electionlab.protocols.catalog import Protocol
+
 if TYPE_CHECKING:
     from electionlab._core import Cluster, Event
+    from electionlab._util.labels import Label
 
 _SYMBOLIC_TARGETS = ("leader", "follower", "random", "trigger")
+
+
+def not_started(cluster: Cluster) -> set[Label]:
+    """Returns the nodes whose first start is still to come."""
+    return {event.node for event in cluster._pending_events() if event.kind == "start"}
 
 
 def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> str:
@@ -30,8 +38,10 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
         return "no such node is running; nodes start with the first events, so call settle() first"
     if kind in ("crash", "restart", "pause", "resume", "command"):
         role = cluster.view(event.node)[0]
+        if role == "down" and event.node in not_started(cluster):
+            return f"node {event.node} has not started yet; run the cluster first"
         state = {
-            "down": "is down; restart() brings it back, or settle() if it has not started yet",
+            "down": "is down; restart() brings it back",
             "paused": "is paused; resume() lets it go on",
         }.get(role, f"is running; {'pause' if kind == 'resume' else 'crash'}() it first")
         return f"node {event.node} {state}"
@@ -68,6 +78,11 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
             "lose_disk=True has no effect without restart_after_ms; use restart(node, "
             "lose_disk=True)"
         )
+    elif kind == "cut" and _misses_every_edge(cluster, action, now=now):
+        yield (
+            f"cut has no effect: this ring or graph has no link from {action['sender']} to "
+            f"{action['receiver']}; protocol.topology.edges lists its links"
+        )
     elif kind == "partition" and len(groups := action.get("groups") or ()) > 1:
         groups = [group if isinstance(group, (list, tuple)) else [group] for group in groups]
         named = [node for group in groups for node in group]
@@ -89,6 +104,29 @@ def surprises(cluster: Any, action: Mapping[str, Any], *, now: bool) -> Iterator
                 "partition: links inside a group are still cut, because a partition adds to "
                 "earlier cuts; call heal() first"
             )
+
+
+def _misses_every_edge(cluster: Any, cut: Mapping[str, Any], *, now: bool) -> bool:
+    """Whether a cut names only links on which the protocol never sends."""
+    protocol = cluster.protocol
+    # Ring skips dead neighbours and sends heartbeats to all, and a user's protocol may do so too.
+    if not isinstance(protocol, Protocol) or protocol.library or protocol.name == "ring":
+        return False
+    topology = protocol.topology
+    if topology.edges is None:
+        return False
+
+    def ends(key: str) -> set[Any]:
+        nodes = cut[key] if isinstance(cut.get(key), (list, tuple)) else [cut.get(key)]
+        return {cluster.leader if now and node == "leader" else node for node in nodes}
+
+    senders, receivers = ends("sender"), ends("receiver")
+    edges = list(topology.edges)
+    if cut.get("both_ways") or not topology.directed:
+        edges += [(b, a) for a, b in edges]
+    # The topology says nothing about a service, or about a node that the engine chooses.
+    are_members = senders | receivers <= set(topology.order)
+    return are_members and not any(a in senders and b in receivers for a, b in edges)
 
 
 def _is_split(cluster: Cluster, nodes: list[Any]) -> bool:

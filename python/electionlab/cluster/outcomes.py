@@ -11,7 +11,7 @@ from electionlab._core import Event
 from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
-from electionlab._util.validation import Named, meant
+from electionlab._util.validation import Named, meant, no_such, warn_direct_caller
 from electionlab.model.node_state import EPOCH_WORDS, state_fields
 
 
@@ -137,7 +137,7 @@ class Node:
     Attributes:
         node: Its label.
         kind: "member", or the kind of service.
-        role: follower, candidate, leader, down, paused or service.
+        role: follower, candidate, leader, down, paused or service. A node is down until it starts.
         leader: The leader that it follows, or None if there is none.
         epoch: Its epoch. The protocol's own word works too, such as ``node.term`` for Raft.
         clock_ms: What its wall clock shows.
@@ -200,7 +200,8 @@ class Nodes(Mapping[Any, Node]):
 
     _MAX_ROWS = 60
 
-    def __init__(self, nodes: Iterable[Node]) -> None:
+    def __init__(self, nodes: Iterable[Node], not_started: Iterable[Label] = ()) -> None:
+        self._not_started = frozenset(not_started)
         self._nodes = {node.node: node for node in nodes}
 
     def __getitem__(self, node: Any) -> Node:
@@ -226,6 +227,8 @@ class Nodes(Mapping[Any, Node]):
             names.append(nodes[0].epoch_word)
 
         def cell(node: Node, name: str) -> str:
+            if name == "role" and node.role == "down" and node.node in self._not_started:
+                return "not started"
             value = getattr(node, name)
             unknown = value is None or (node.role == "down" and name == node.epoch_word)
             return "-" if unknown else str(value)
@@ -301,6 +304,19 @@ class Metrics(Named[Any]):
     """
 
     kind = "measure"
+
+    if TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any: ...
+
+    else:
+
+        def get(self, name: str, /, *default: Any) -> Any:
+            """Like ``dict.get``, but warns of an unknown name unless you give a default."""
+            # None is also the value of a measure that does not apply, so it would hide a typo.
+            if name not in self and not default:
+                warn_direct_caller(str(no_such(self.kind, name, self)))
+            return super().get(name, *default)
 
     def _repr_html_(self) -> str:
         rows = []

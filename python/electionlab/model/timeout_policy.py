@@ -87,7 +87,7 @@ class TimeoutPolicy:
             seen: Its ``kind`` is "timed_out", "newer_term", "heartbeat", "voted", "granted",
                 "refused", "stepped_down" or "won". It also has ``peer`` (the sender or None),
                 ``role`` (before the event), ``term``, ``clock_ms``, ``delay_ms`` (how long ago the
-                peer sent the message), ``label`` and ``nodes`` (the number of members).
+                peer sent the message), ``label`` and ``nodes`` (the number of voters).
 
         Returns:
             True if the node should restart its election timer, and otherwise None or False.

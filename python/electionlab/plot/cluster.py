@@ -40,7 +40,12 @@ _SMALLEST_FONT = 6.5
 @explained
 @sizes.sized
 def plot_cluster(
-    cluster: Cluster, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None
+    cluster: Cluster,
+    *,
+    ax: Axes | None = None,
+    title: str | None = None,
+    legend: bool = True,
+    size: Size | None = None,
 ) -> Axes:
     """Draws the current state of a cluster, with the links of its protocol's topology.
 
@@ -57,6 +62,7 @@ def plot_cluster(
     Args:
         cluster: A simulated cluster; it is not changed.
         ax: Axes to draw on, or None for a new figure.
+        title: The title. By default, a sentence that says who leads.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         legend: Whether to add a legend at the right.
 
@@ -65,7 +71,9 @@ def plot_cluster(
     """
     scene = scene_of(cluster)
     ax = style.axes_or_new(ax, *drawing_inches(scene.node_map))
-    entries = draw_scene(ax, scene)
+    if title is None and sum(e.kind == "start" for e in cluster.pending) == len(scene.nodes):
+        title = "No node has started yet"
+    entries = draw_scene(ax, scene, title)
     if legend:
         style.show_legend(ax, entries)
     return ax
@@ -76,7 +84,7 @@ def drawing_inches(node_map: NodeMap) -> tuple[float, float]:
     return _WIDTH_IN, _WIDTH_IN * 2 * _half_height(node_map) / _WIDTH_UNITS
 
 
-def draw_scene(ax: Axes, scene: Scene) -> list[Entry]:
+def draw_scene(ax: Axes, scene: Scene, title: str | None = None) -> list[Entry]:
     """Draws a scene with its title, and returns the entries for its legend."""
     half = _half_height(scene.node_map)
     ax.set(xlim=(-_WIDTH_UNITS / 2, _WIDTH_UNITS / 2), ylim=(-half, half), aspect="equal")
@@ -90,7 +98,7 @@ def draw_scene(ax: Axes, scene: Scene) -> list[Entry]:
     entries += _draw_messages(ax, scene, gap, diameter)
     entries += _draw_links(ax, scene, gap)
     entries += _draw_votes(ax, scene, diameter)
-    style.write_title(ax, _state_title(scene), scene.caption)
+    style.write_title(ax, _state_title(scene) if title is None else title, scene.caption)
     return entries
 
 

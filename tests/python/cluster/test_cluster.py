@@ -707,3 +707,21 @@ def test_changing_a_protocol_later_does_not_affect_its_cluster(tmp_path: Path) -
     again = el.Cluster.load(tmp_path / "run.jsonl")
     assert again.trace.hash == cluster.trace.hash
     assert cluster.protocol == el.Raft(3)
+
+
+def test_members_and_leaders_are_lists_of_labels() -> None:
+    cluster = el.Cluster(el.RaftLog(list("edcba"), voters=list("abcd")), seed=1, initial_leader="a")
+    cluster.run_for(100)
+    cluster.remove_member("d")
+    cluster.run_for(100)
+    cluster.isolate("a")
+    successor = cluster.run_until_new_leader()
+    assert cluster.acting_leaders == ["a", successor]
+    cluster.pause("a")
+    assert (cluster.members, cluster.live_members) == (["a", "b", "c"], ["b", "c"])
+
+
+def test_a_node_that_has_not_started_does_not_print_as_down() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.crash(2)
+    assert ["down" in row for row in repr(cluster.nodes).splitlines()[1:]] == [False, True, False]

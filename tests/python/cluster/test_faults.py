@@ -462,3 +462,12 @@ def test_initial_leader_write_mode_and_start_time_take_effect() -> None:
         cluster.run_for(5000)
     assert runs[0].fault_report["events_held_by_load"] > 0
     assert runs[1].fault_report["events_held_by_load"] == 0
+
+
+def test_keep_up_counts_members_and_not_spare_machines() -> None:
+    crashes = el.actions.at_random(
+        el.actions.crash("random"), every_ms=50, repair_after_ms=9000, keep_up=2
+    )
+    cluster = el.Cluster(el.RaftLog(6, voters=[1, 2, 3]), seed=1, actions=[crashes])
+    cluster.run_for(1000)
+    assert len(cluster.live_members) == 2

@@ -193,6 +193,46 @@ def test_the_reason_names_a_witness_with_the_newest_log() -> None:
         assert "node 3 has the newest log, but is a witness" in reason(cluster)
 
 
+@pytest.mark.parametrize("protocol", [el.Raft, el.RaftLog])
+def test_the_reason_names_a_node_of_priority_0_with_the_newest_log(protocol: Any) -> None:
+    cluster = el.Cluster(protocol(list("cba"), priorities=[0, 1, 1], logs=[[1], [], [1]]), seed=1)
+    cluster.crash("a")
+    assert "node c has the newest log, but has priority 0" in reason(cluster)
+
+
+def test_the_reason_says_that_no_live_voter_may_lead() -> None:
+    protocol = el.RaftLog(4, voters=[1, 2, 3], witnesses=[2], priorities=[1, 1, 0, 1])
+    cluster = el.Cluster(protocol, seed=1)
+    cluster.crash(1)
+    assert "every live voter" in reason(cluster)
+
+
+@pytest.mark.parametrize("resource", [None, el.Resource()])
+def test_a_removed_member_does_not_complete_a_quorum(resource: Any) -> None:
+    """The incident of hashicorp/raft#535."""
+    protocol = el.RaftLog(list("abc"), pre_vote=True)
+    cluster = el.Cluster(protocol, seed=1, initial_leader="a", resource=resource)
+    cluster.run_for(60)
+    cluster.crash("b")
+    cluster.remove_member("b")
+    cluster.run_for(300)
+    cluster.crash("a")
+    cluster.restart("b")
+    why = reason(cluster)
+    assert why.startswith("no leader is possible")
+    assert "['a', 'c']" in why
+    assert "node b has an outdated configuration" in why
+
+
+@pytest.mark.parametrize(
+    "protocol", [el.RaftLog(5, voters=[1, 2]), el.Raft(5, non_voters=[3, 4, 5])]
+)
+def test_machines_without_a_vote_do_not_bridge_a_cut(protocol: Any) -> None:
+    cluster = el.Cluster(protocol, seed=1)
+    cluster.cut(1, 2)
+    assert reason(cluster).startswith("no leader is possible: links are cut")
+
+
 def test_the_default_wait_is_long_enough_for_a_slow_protocol() -> None:
     cluster = el.Cluster(el.EtcdRecipe(3), seed=3)
     cluster.crash(cluster.run_until_leader(agreed=True).node)

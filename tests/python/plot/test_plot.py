@@ -913,3 +913,8 @@ def test_arrow_heads_point_along_the_arrow_on_the_page() -> None:
     matrix = heads.get_transforms()[0]
     angle = np.degrees(np.arctan2(matrix[1, 0], matrix[0, 0]))
     assert angle == pytest.approx(np.degrees(np.arctan2(2 / 4 * 4, 400 / 800 * 8)))
+
+
+def test_the_picture_of_a_cluster_takes_a_title() -> None:
+    ax = el.Cluster(el.Raft(3), seed=1).plot(title="Mine")
+    assert ax.get_title("left") == "Mine"

@@ -257,3 +257,24 @@ def test_the_checkers_epoch_bound_counts_from_the_oldest_log_entry() -> None:
     )
     assert result.prefix is None
     assert not result.bounds_hit
+
+
+@pytest.mark.parametrize("takeover", [False, True])
+@pytest.mark.parametrize("voters", ["abc", "abcd"])
+def test_only_the_priorities_of_members_count(voters: str, takeover: bool) -> None:
+    def failovers(priority: int) -> list[el.types.Failover]:
+        protocol = el.RaftLog(
+            list("abcd"), voters=list(voters), priorities={"a": 10, "b": 10, "c": 10, "d": priority}
+        )
+        cluster = el.Cluster(protocol, seed=1, initial_leader="a")
+        cluster.run_for(100)
+        if "d" in voters:
+            cluster.remove_member("d")
+        if takeover:
+            cluster.set_options("a", priority_takeover=True)
+        cluster.run_for(300)
+        cluster.crash("a")
+        assert cluster.run_until_leader(agreed=True)
+        return cluster.failovers
+
+    assert failovers(100) == failovers(10)

@@ -507,3 +507,20 @@ def test_a_policy_that_repeats_the_range_of_hashicorp_raft_gains_nothing() -> No
     result = el.sweep(raft, {"timeout_policy": ["last_contact", same]}, trials=1000)
     gain = result.difference(0, 1, "agreed_ms", "mean")
     assert -150 < gain.low < 0 < gain.high < 150
+
+
+@pytest.mark.parametrize(
+    "protocol", [el.RaftLog(7, voters=[1, 2, 3]), el.Raft(5, non_voters=[4, 5])]
+)
+def test_a_policy_is_told_the_number_of_voters(protocol: Any) -> None:
+    told = set()
+
+    class Listener(el.TimeoutPolicy):
+        def observe(self, state: Any, seen: Any) -> None:
+            told.add(seen.nodes)
+
+        def timeout(self, state: Any, node: Any) -> None:
+            told.add(node.nodes)
+
+    assert el.Cluster(protocol.replace(timeout_policy=Listener()), seed=1).run_until_leader()
+    assert told == {3}

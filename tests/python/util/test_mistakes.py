@@ -390,3 +390,44 @@ def test_histories_that_zab_cannot_produce_must_be_asked_for() -> None:
     with pytest.raises(ValueError, match=r"histories=.*allow_impossible"):
         el.Zab(3, histories=histories)
     assert el.Zab(3, histories=histories, allow_impossible=True)
+
+
+def test_a_restart_before_the_start_says_so() -> None:
+    with pytest.warns(el.types.UsageWarning, match="node 1 has not started"):
+        el.Cluster(el.Raft(3)).restart(1)
+
+
+@pytest.mark.parametrize("name", ["transfer_leadership", "handover"])
+def test_a_guessed_method_points_to_the_command(name: str) -> None:
+    with pytest.raises(AttributeError, match=r"command.*TransferLeadership.*to="):
+        getattr(el.Cluster(el.Raft(3)), name)
+
+
+def test_get_warns_of_an_unknown_measure_unless_it_has_a_default() -> None:
+    metrics = el.Cluster(el.Raft(3)).metrics
+    assert (metrics.get("no_leader_ms"), metrics.get("typo", 7)) == (0, 7)
+    with pytest.warns(el.types.UsageWarning, match="no_leader_ms"):
+        metrics.get("no_leader")
+
+
+@pytest.mark.parametrize(
+    ("protocol", "action"),
+    [
+        (el.ChangRoberts(5), el.actions.cut(2, 1)),
+        (el.Franklin(5), el.actions.at(5, el.actions.cut(1, 3))),
+        (
+            el.FloodMax(list("abcd"), topology="line"),
+            el.actions.cut("d", ["a", "b"], both_ways=True),
+        ),
+    ],
+)
+def test_cutting_links_that_a_graph_lacks_warns(protocol: Any, action: Any) -> None:
+    with pytest.warns(el.types.UsageWarning, match="no link"):
+        el.Cluster(protocol).act(action)
+
+
+def test_cutting_a_link_that_may_carry_messages_does_not_warn() -> None:
+    el.Cluster(el.ChangRoberts(5)).cut(2, 1, both_ways=True)
+    el.Cluster(el.Franklin(5)).cut(2, [1, 4])
+    el.Cluster(el.Ring(5)).cut(5, 2)
+    el.Cluster(el.Ring(5), resource=el.Resource()).cut(5, 2)
