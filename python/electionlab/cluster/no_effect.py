@@ -110,10 +110,10 @@ def _misses_every_edge(cluster: Any, cut: Mapping[str, Any], *, now: bool) -> bo
     """Whether a cut names only links on which the protocol never sends."""
     protocol = cluster.protocol
     # Ring skips dead neighbours and sends heartbeats to all, and a user's protocol may do so too.
-    if not isinstance(protocol, Protocol) or protocol.library or protocol.name == "ring":
+    if not isinstance(protocol, Protocol) or protocol.library:
         return False
     topology = protocol.topology
-    if topology.edges is None:
+    if topology.edges is None or protocol.name.removesuffix("_with_workload") == "ring":
         return False
 
     def ends(key: str) -> set[Any]:
