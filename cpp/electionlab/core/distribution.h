@@ -79,6 +79,7 @@ class Distribution {
     [[nodiscard]] Duration lowest() const { return min_; }
     /// The largest duration that can be drawn, or `longest_duration` if the tail is unbounded.
     [[nodiscard]] Duration highest() const;
+    [[nodiscard]] Duration median() const { return draw(std::uint64_t{1} << 63); }
 
     /// Returns a dictionary such as {"kind": "uniform", "min_ms": 5.0, "max_ms": 10.0}.
     /// `from_value` parses this form. It also accepts a number of milliseconds for a constant

@@ -1,5 +1,6 @@
-// The graph on which a protocol runs. Pictures use it to place the nodes and to draw their links.
-// It does not restrict the network, so a node can still send to any other node.
+// The graph on which a protocol runs. Pictures use it to place the nodes and to draw their links,
+// and the measures to tell who reaches whom. It does not restrict the network, so a node can still
+// send to any other node.
 #pragma once
 
 #include <optional>
@@ -20,6 +21,8 @@ struct Topology {
     std::optional<std::vector<std::pair<NodeId, NodeId>>> edges{};
     /// Whether an edge leads only from its first node to its second.
     bool directed = false;
+    /// Whether the nodes also send to others than their neighbours.
+    bool uses_all_links = false;
 
     /// Returns a ring of `members` nodes in the order `clockwise`, which may be empty.
     static Topology ring(const std::vector<NodeId>& clockwise, NodeId members, bool directed);

@@ -69,7 +69,7 @@ inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind:
 /// with an actual node at the moment when the action is executed.
 enum class Target : std::uint8_t {
     node,      ///< the node given by number
-    leader,    ///< the acting leader with the highest epoch
+    leader,    ///< the acting leader that `Monitor::leader` names
     follower,  ///< the first live voter that does not lead, or else the first such learner
     random,    ///< a random live member of the current membership, chosen by the seed
     trigger,   ///< the node that met the condition of the enclosing `when` action

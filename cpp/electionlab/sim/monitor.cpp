@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 #include <limits>
+#include <numeric>
+#include <tuple>
 #include <utility>
 
 #include "electionlab/core/inlining.h"
@@ -14,13 +16,21 @@ void Monitor::reset(NodeId members, Checks checks, const Quorums* quorums) {
     members_ = members;
     quorums_ = quorums;
     by_name_ = quorums != nullptr && quorums->needs_names();
-    const bool needs_service = quorums != nullptr && quorums->kind() == QuorumKind::service;
-    needed_ = needs_service ? members + 1 : static_cast<NodeId>(quorum_size(members));
+    kind_ = quorums != nullptr ? quorums->kind() : QuorumKind::majority;
+    is_graph_ = quorums != nullptr && quorums->topology().edges;
+    has_closed_links_ = false;
+    components_.clear();
+    needed_ =
+        kind_ == QuorumKind::service ? members + 1 : static_cast<NodeId>(quorum_size(members));
     checks_ = checks;
     measures_ = {};
     commits_ = {};
     configuration_ = {};
-    failovers_.clear();
+    configuration_epoch_ = 0;
+    incumbents_epoch_ = std::numeric_limits<Epoch>::min();
+    incumbent_ = no_node;
+    incumbent_is_agreed_ = false;
+    elections_.assign(1, {});
     violations_.clear();
     leader_of_epoch_.clear();
     epochs_.clear();
@@ -65,7 +75,7 @@ void Monitor::add_time(Instant now) {
 
 void Monitor::add_violation(const Violation& violation) { violations_.push_back(violation); }
 
-NodeId Monitor::leader(std::span<const View> views) const {
+NodeId Monitor::newest_leader(std::span<const View> views) const {
     NodeId best = no_node;
     for (const NodeId i : acting_) {
         if (best == no_node || views[i - 1].epoch >= views[best - 1].epoch) {
@@ -75,93 +85,199 @@ NodeId Monitor::leader(std::span<const View> views) const {
     return best;
 }
 
-// Chooses one of several nodes that act as leader. If a majority follows one of them, that node is
-// chosen. Otherwise the leader with the highest epoch is chosen.
-NodeId Monitor::pick_among_leaders(std::span<const View> views) const {
-    NodeId named = leader(views);
-    for (const NodeId i : acting_) {
-        named = has_quorum(member_info_[i].followers, members_) ? i : named;
+// With `as_incumbent`, only those leaders count that may take the incumbent's place without a new
+// election. A stale leader that wakes up or is reconnected must not end a failover.
+NodeId Monitor::best_leader(const ClusterState& state, bool as_incumbent) const {
+    std::tuple<bool, Epoch, NodeId, NodeId> best{false, std::numeric_limits<Epoch>::min(), 0,
+                                                 no_node};
+    for (const NodeId node : acting_) {
+        const Epoch epoch = state.views[node - 1].epoch;
+        if (as_incumbent && !is_followed(node, state.views) &&
+            (kind_ >= QuorumKind::majority || epoch < incumbents_epoch_)) {
+            continue;
+        }
+        if (const bool connected = !is_cut_off(node, state); connected || !as_incumbent) {
+            best = std::max(best, {connected, epoch, member_info_[node].followers, node});
+        }
     }
-    return named;
+    return std::get<3>(best);
 }
 
-void Monitor::on_configuration(const Configuration& members, Instant now,
-                               std::span<const View> views) {
-    advance(now);
+bool Monitor::set_configuration(const Configuration& members, Epoch epoch) {
+    configuration_epoch_ = std::max(configuration_epoch_, epoch);
+    if (epoch < configuration_epoch_ || members == configuration_) {
+        return false;
+    }
     configuration_ = members;
     by_name_ = !members.empty() || quorums_->needs_names();
-    update_agreement(views, now);
+    return true;
 }
 
-void Monitor::on_service(std::span<const View> views) {
-    if (quorums_->kind() == QuorumKind::service) {
-        const auto is_live = [&](NodeId service) { return live(views[service - 1]); };
+void Monitor::on_service(const ClusterState& state) {
+    if (kind_ == QuorumKind::service) {
+        const auto is_live = [&](NodeId service) { return live(state.views[service - 1]); };
         needed_ = std::ranges::all_of(quorums_->services(), is_live) ? 1 : members_ + 1;
     }
+    update(state);
 }
 
-void Monitor::update_agreement_by_name(std::span<const View> views) {
-    const auto is_live = [&](NodeId node) { return node <= views.size() && live(views[node - 1]); };
-    majority_ = std::any_of(acting_.begin(), acting_.end(), [&](NodeId leader) {
-        // A service follows nobody, so only the members can withhold their support.
-        const auto supports = [&](NodeId node) {
-            return node > members_ ? node <= views.size()
-                                   : live(views[node - 1]) && views[node - 1].leader == leader;
+void Monitor::on_links(const ClusterState& state) {
+    has_closed_links_ = state.network.may_be_partitioned();
+    components_.clear();
+    if (const Topology& graph = quorums_->topology();
+        has_closed_links_ && is_graph_ && !graph.uses_all_links) {
+        // Union-find with path halving.
+        components_.resize(members_ + 1);
+        std::iota(components_.begin(), components_.end(), NodeId{0});
+        const auto root = [&](NodeId node) {
+            while (components_[node] != node) {
+                components_[node] = components_[components_[node]];
+                node = components_[node];
+            }
+            return node;
         };
-        return quorums_->has_quorum(supports, configuration_);
-    });
-    connected_ = !acting_.empty() && quorums_->has_quorum(is_live, configuration_);
-    agreed_ = acting_.size() == 1;
-    for (NodeId node = 1; agreed_ && node <= members_; ++node) {
-        agreed_ = !is_member(node) || (is_live(node) ? views[node - 1].leader == acting_.front()
-                                                     : member_info_[node].has_begun);
+        for (const auto& [a, b] : *graph.edges) {
+            if (state.network.is_open(a, b) && (graph.directed || state.network.is_open(b, a))) {
+                components_[root(a)] = root(b);
+            }
+        }
+        for (NodeId node = 1; node <= members_; ++node) {
+            components_[node] = root(node);
+        }
     }
+    update(state);
 }
 
-void Monitor::update_agreement(std::span<const View> views, Instant now) {
-    // Set `named` to the only leader that could have a majority of followers. Two leaders cannot
-    // both have a majority, so the others can be ignored.
-    NodeId named = no_node;
-    if (acting_.size() == 1) {
-        named = acting_.front();
-    } else if (quorum_size(members_) <= live_) {
-        named = pick_among_leaders(views);
+bool Monitor::reaches(NodeId a, NodeId b, const Network& network) const {
+    if (a == b || !has_closed_links_) {
+        return true;
     }
-    majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    // `connected_` says whether a leader can reach a quorum. The monitor does not know the
-    // network, so it assumes here that no link is cut. If links may be cut, the simulation corrects
-    // the value afterwards by calling `on_links`.
-    connected_ = !acting_.empty() && live_ >= needed_;
-    const bool agreed_before = agreed_;
-    agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
-              begun_ == members_;
-    if (by_name_) [[unlikely]] {
-        update_agreement_by_name(views);
+    return std::max(a, b) < components_.size() ? components_[a] == components_[b]
+                                               : network.is_open(a, b) && network.is_open(b, a);
+}
+
+bool Monitor::is_in_minority(NodeId node, const ClusterState& state) const {
+    std::int64_t surplus = 0;
+    for (NodeId other = 1; other <= members_; ++other) {
+        if (live(state.views[other - 1]) && is_member(other)) {
+            surplus += reaches(node, other, state.network) ? 1 : -1;
+        }
     }
-    if (!majority_ && !agreed_) {
+    return surplus < 0;
+}
+
+bool Monitor::reaches_quorum_by_name(NodeId node, const ClusterState& state) const {
+    const auto answers = [&](NodeId other) {
+        return other <= state.views.size() && live(state.views[other - 1]) &&
+               reaches(node, other, state.network);
+    };
+    return quorums_->has_quorum(answers, configuration_);
+}
+
+bool Monitor::is_followed_by_name(NodeId leader, std::span<const View> views) const {
+    // A service follows nobody, so only the members can withhold their support.
+    const auto supports = [&](NodeId node) {
+        return node > members_ ? node <= views.size()
+                               : live(views[node - 1]) && views[node - 1].leader == leader;
+    };
+    return quorums_->has_quorum(supports, configuration_);
+}
+
+// Whether `node` is a member that is live and does not follow `leader`, or has yet to start.
+bool Monitor::dissents(NodeId node, NodeId leader, std::span<const View> views) const {
+    const View& view = views[node - 1];
+    return is_member(node) && (live(view) ? view.leader != leader : !member_info_[node].has_begun);
+}
+
+bool Monitor::is_followed_by_all(NodeId leader, std::span<const View> views) const {
+    if (!by_name_) [[likely]] {
+        return member_info_[leader].followers == live_ && begun_ == members_;
+    }
+    NodeId node = 1;
+    while (node <= members_ && !dissents(node, leader, views)) {
+        ++node;
+    }
+    return node > members_;
+}
+
+bool Monitor::is_agreed_on(NodeId leader, const ClusterState& state) const {
+    if (!has_closed_links_) {
+        return is_followed_by_all(leader, state.views);
+    }
+    for (NodeId node = 1; node <= members_; ++node) {
+        if (dissents(node, leader, state.views) && reaches(leader, node, state.network)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void Monitor::choose_incumbent(const ClusterState& state, NodeId elected) {
+    const auto can_lead = [&](NodeId node) {
+        return node != no_node && state.views[node - 1].leads() && !is_cut_off(node, state);
+    };
+    const bool stays = can_lead(incumbent_);
+    NodeId next = no_node;
+    if (can_lead(elected) &&
+        (!stays || state.views[elected - 1].epoch >= state.views[incumbent_ - 1].epoch)) {
+        next = elected;
+    } else if (stays) {
         return;
+    } else if (!acting_.empty()) {
+        next = best_leader(state, true);
     }
+    if (next != no_node) {
+        incumbents_epoch_ = state.views[next - 1].epoch;
+        if (Failover& last = elections_.back(); incumbent_ == no_node) {
+            last.detected = std::min(last.detected, state.now);
+            last.elected = state.now;
+            last.successor = next;
+            undetected_ = false;
+        }
+    } else if (incumbent_ != no_node) {
+        note_loss(state);
+    }
+    incumbent_ = next;
+}
+
+void Monitor::update(const ClusterState& state, NodeId elected) {
+    const Instant now = state.now;
+    advance(now);
+    choose_incumbent(state, elected);
+    const bool is_alone = acting_.size() == 1, agreed_before = agreed_;
+    agreed_ = is_alone && is_followed_by_all(acting_.front(), state.views);
     if (agreed_ && !agreed_before) {
         agreed_since_ = now;
-        measures_.failures_survived += std::exchange(failures_open_, 0);
         measures_.first_agreement = std::min(measures_.first_agreement, now);
     }
-    if (!failovers_.empty() && failovers_.back().elected != Instant::never()) {
-        Failover& last = failovers_.back();
-        if (majority_ && last.followed == Instant::never()) {
-            last.followed = now;
-        }
-        if (agreed_ && last.agreed == Instant::never()) {
-            last.agreed = now;
-        }
+    bool majority = false, connected = false;
+    for (const NodeId node : acting_) {
+        majority = majority || is_followed(node, state.views);
+        connected = connected || reaches_quorum(node, state);
+    }
+    majority_ = majority;
+    connected_ = connected;
+    if (incumbent_ == no_node) {
+        incumbent_is_agreed_ = false;
+        return;
+    }
+    Failover& last = elections_.back();
+    if (majority && (is_alone || is_followed(incumbent_, state.views))) {
+        last.followed = std::min(last.followed, now);
+    }
+    incumbent_is_agreed_ =
+        is_alone && !has_closed_links_ ? agreed_ : is_agreed_on(incumbent_, state);
+    if (incumbent_is_agreed_) {
+        last.agreed = std::min(last.agreed, now);
+        measures_.failures_survived += std::exchange(failures_open_, 0);
     }
 }
 
 // Updates the counts of leaders, candidates and elections after a node's role has changed. For any
 // role except follower, this function is also called when only the node's leader or epoch has
 // changed.
-void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
-                          std::int64_t step, std::span<const View> views) {
+void Monitor::change_role(NodeId node, const View& before, const View& after, std::int64_t step,
+                          const ClusterState& state) {
     live_ += live(after) ? 1 : 0;
     live_ -= live(before) ? 1 : 0;
     if (live(after)) {
@@ -177,23 +293,29 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, In
     }
     candidates_ += after.role == Role::candidate ? 1 : 0;
     candidates_ -= before.role == Role::candidate ? 1 : 0;
-    if (after.role == Role::candidate) {
-        note_candidacy(before, after, now);
+    if (after.role == Role::candidate && before.role != Role::paused &&
+        (before.role != Role::candidate || after.epoch > before.epoch)) {
+        note_candidacy(after.epoch);
+        if (undetected_) {
+            note_detection(node, state);
+        }
     }
+    NodeId elected = no_node;
     if (after.leads() && (!before.leads() || before.epoch != after.epoch)) {
-        begin_leadership(node, before, after, now, step);
-    } else if (before.leads() && !after.leads() && acting_.empty()) {
-        note_loss(node, after, now);
+        begin_leadership(node, before, after, state.now, step);
+        elected = after.resumes(before) ? no_node : node;
     }
     if (node == last_leader_ && !after.leads()) {
-        end_leadership(node, before, after, views);
+        end_leadership(node, before, after, state.views);
+    }
+    if (before.leads() || !acting_.empty()) {
+        update(state, elected);
     }
 }
 
-void Monitor::on_never_started(NodeId node, Instant now, std::span<const View> views) {
-    advance(now);
+void Monitor::on_never_started(NodeId node, const ClusterState& state) {
     begun_ += std::exchange(member_info_[node].has_begun, true) ? 0 : 1;
-    update_agreement(views, now);
+    update(state);
 }
 
 std::string Monitor::why_not_agreed(std::span<const View> views, const NodeLabels& labels) const {
@@ -221,16 +343,9 @@ std::string Monitor::why_not_agreed(std::span<const View> views, const NodeLabel
     return count == 0 ? "" : nodes + (count == 1 ? " does" : " do") + " not follow it";
 }
 
-void Monitor::note_candidacy(const View& before, const View& after, Instant now) {
-    const bool is_new_candidacy = before.role != Role::candidate || after.epoch > before.epoch;
-    if (!is_new_candidacy || before.role == Role::paused) {
-        return;
-    }
+void Monitor::note_candidacy(Epoch epoch) {
     ++measures_.candidacies;
-    if (std::exchange(undetected_, false)) {
-        failovers_.back().detected = now;
-    }
-    EpochRecord* const record = after.epoch > 0 ? record_of(after.epoch) : nullptr;
+    EpochRecord* const record = epoch > 0 ? record_of(epoch) : nullptr;
     if (record == nullptr || record->contested) {
         return;
     }
@@ -238,24 +353,22 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
     ++measures_.epochs_with_candidates;
     if (record->won) {
         ++measures_.epochs_won;
-    } else if (after.epoch < last_contested_epoch_) {
+    } else if (epoch < last_contested_epoch_) {
         ++measures_.split_votes;
     }
-    if (after.epoch > last_contested_epoch_) {
+    if (epoch > last_contested_epoch_) {
         const EpochRecord* const last =
             last_contested_epoch_ > 0 ? record_of(last_contested_epoch_) : nullptr;
         measures_.split_votes += last != nullptr && !last->won ? 1 : 0;
-        last_contested_epoch_ = after.epoch;
+        last_contested_epoch_ = epoch;
     }
 }
 
-// A node that stops following the lost leader has detected the loss, even if it does not become a
-// candidate yet. For example, it may first ask for PreVotes, or wait for a node of higher priority.
-void Monitor::note_suspicion(const View& before, const View& after, Instant now) {
-    Failover& last = failovers_.back();
-    if (before.role == Role::follower && before.leader == last.leader &&
-        after.leader != last.leader) {
-        last.detected = now;
+// Called when `node` runs for election or stops following the lost leader. A removed node or one in
+// a minority does that whether or not the leader is well, so it detects nothing.
+void Monitor::note_detection(NodeId node, const ClusterState& state) {
+    if (is_member(node) && !(has_closed_links_ && is_in_minority(node, state))) {
+        elections_.back().detected = state.now;
         undetected_ = false;
     }
 }
@@ -316,13 +429,6 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
     }
     fault_since_change_ = false;
     note_win(after.epoch);
-    if (!failovers_.empty() && failovers_.back().elected == Instant::never()) {
-        Failover& last = failovers_.back();
-        last.detected = std::min(last.detected, now);
-        undetected_ = false;
-        last.elected = now;
-        last.successor = node;
-    }
 }
 
 // Records `node` as the current leader. If the previous leader was a different node, this counts as
@@ -347,7 +453,7 @@ void Monitor::end_leadership(NodeId node, const View& before, const View& after,
     const bool unseated = after.epoch > before.epoch || (before.epoch == 0 && others > 0);
     gave_up_ = gave_up_ || after.role == Role::down ||
                (before.leads() && after.role != Role::paused && !unseated);
-    const NodeId other = before.leads() ? leader(views) : no_node;
+    const NodeId other = before.leads() ? newest_leader(views) : no_node;
     if (other != no_node && other != node && views[other - 1].epoch >= last_leaders_epoch_) {
         set_leader(other, views[other - 1].epoch);
     }
@@ -368,18 +474,18 @@ void Monitor::check_election_safety(NodeId node, const View& after, Instant now,
     }
 }
 
-void Monitor::note_loss(NodeId node, const View& after, Instant now) {
-    Failover failover;
-    failover.lost = now;
-    failover.leader = node;
-    failover.by_fault = !live(after);
-    failures_open_ += failover.by_fault ? 1 : 0;
+void Monitor::note_loss(const ClusterState& state) {
+    const View& view = state.views[incumbent_ - 1];
+    const bool by_fault = view.leads() || !live(view);
+    elections_.push_back({state.now, incumbent_, by_fault});
+    failures_open_ += by_fault ? 1 : 0;
     candidacies_before_loss_ = measures_.candidacies - candidates_;
-    undetected_ = candidates_ == 0;
-    if (!undetected_) {
-        failover.detected = now;
+    undetected_ = true;
+    for (NodeId node = 1; candidates_ > 0 && undetected_ && node <= members_; ++node) {
+        if (state.views[node - 1].role == Role::candidate) {
+            note_detection(node, state);
+        }
     }
-    failovers_.push_back(failover);
 }
 
 }  // namespace electionlab

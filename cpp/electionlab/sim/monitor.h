@@ -1,8 +1,9 @@
 // The monitor measures a run, for example its time without a leader, and checks election safety. It
 // works in the same way for every protocol.
 //
-// The monitor sees only the changes of each node's view (role, leader and epoch) and the times of
-// faults. It never sees a protocol's internal state, but it asks which nodes are a quorum.
+// The monitor sees only the changes of each node's view (role, leader and epoch), the links and the
+// times of faults. It never sees a protocol's internal state, but it asks which nodes are a quorum.
+// docs/reference/measures.md defines the measures, and words such as "cut off" and "incumbent".
 #pragma once
 
 #include <algorithm>
@@ -25,6 +26,7 @@
 #include "electionlab/node/election_safety.h"
 #include "electionlab/node/view.h"
 #include "electionlab/sim/commit_watch.h"
+#include "electionlab/sim/network.h"
 #include "electionlab/sim/quorums.h"
 
 namespace electionlab {
@@ -34,16 +36,16 @@ namespace electionlab {
 ///
 /// If the recovery has not reached a stage, the time of that stage is `Instant::never()`.
 struct Failover {
-    Instant lost;             ///< when the last acting leader crashed, was paused or stepped down
+    Instant lost;             ///< when the incumbent stopped acting or was cut off
     NodeId leader = no_node;  ///< the leader that was lost
-    bool by_fault = false;    ///< whether the leader was lost by a crash or a pause
+    bool by_fault = false;    ///< false if the leader stepped down
     /// When a live node first stopped following the lost leader, or became a candidate or a leader.
     /// If a node was already a candidate, this time equals `lost`.
     Instant detected = Instant::never();
-    Instant elected = Instant::never();  ///< when a node acted as leader again
+    Instant elected = Instant::never();  ///< when there was an incumbent again
     /// The time at which a quorum had begun to follow the new leader.
     Instant followed = Instant::never();
-    /// the time at which all live members agreed on the new leader
+    /// The time at which all live members that reach the new leader followed it.
     Instant agreed = Instant::never();
     NodeId successor = no_node;
 };
@@ -87,9 +89,15 @@ struct Measures {
     /// The number of failed elections. An epoch counts as failed if it had a candidate but no
     /// leader, and some node then ran for election in a later epoch.
     std::int64_t split_votes = 0;
-    /// The number of leader crashes and pauses from which the cluster recovered. The cluster has
-    /// recovered once all live members follow one leader again.
+    /// The number of leaders that were lost by a fault and had an agreed successor.
     std::int64_t failures_survived = 0;
+};
+
+/// The present state of a cluster, as far as the monitor reads it.
+struct ClusterState {
+    std::span<const View> views;  ///< of all members and services
+    const Network& network;
+    Instant now;
 };
 
 class Monitor {
@@ -103,43 +111,36 @@ class Monitor {
     /// members is a quorum.
     void reset(NodeId members, Checks checks, const Quorums* quorums = nullptr);
 
-    /// Called when a member's view (its role, leader and epoch) changes. `views` holds the views of
-    /// all members and services after the change.
-    EL_HOT void on_view(NodeId node, const View& before, const View& after, Instant now,
-                        std::int64_t step, std::span<const View> views) {
-        advance(now);
+    /// Called after a member's view (its role, leader and epoch) has changed.
+    EL_HOT void on_view(NodeId node, const View& before, const View& after, std::int64_t step,
+                        const ClusterState& state) {
+        advance(state.now);
         count_follower(before, -1);
         count_follower(after, 1);
         if (before.role != after.role || after.role != Role::follower) {
-            change_role(node, before, after, now, step, views);
+            return change_role(node, before, after, step, state);
         }
-        if (acting_.empty()) {
-            majority_ = agreed_ = connected_ = false;
-            if (undetected_ && after.role == Role::follower) [[unlikely]] {
-                note_suspicion(before, after, now);
-            }
-        } else {
-            update_agreement(views, now);
+        if (!acting_.empty()) {
+            update(state);
+        }
+        if (undetected_ && before.leader == elections_.back().leader &&
+            after.leader != before.leader) [[unlikely]] {
+            note_detection(node, state);
         }
     }
     /// Called when a member crashes or is paused before it has started. `agreed()` is normally
     /// false until every member has started. After this call, `agreed()` no longer waits for this
     /// member.
-    void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Called when a service starts, crashes, is paused or resumes. Call `on_links` afterwards.
-    void on_service(std::span<const View> views);
-    /// Records whether an acting leader is connected to a quorum. The leader
-    /// counts itself and every live node that it has a two-way link to. Call this function after
-    /// every link change. If any link may be cut, also call it when a node's role, leader or epoch
-    /// changes.
-    void on_links(bool connected, Instant now) {
-        advance(now);
-        connected_ = connected;
-    }
-    /// Called when the leader starts to use `members` as the cluster membership. From now on,
-    /// `agreed()` checks only that these members follow the leader. Only the voting members count
-    /// towards a quorum.
-    void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
+    void on_never_started(NodeId node, const ClusterState& state);
+    /// Called when a service starts, crashes, is paused or resumes.
+    void on_service(const ClusterState& state);
+    /// Called after links have changed, and at the start if some are closed.
+    void on_links(const ClusterState& state);
+    /// Adopts the membership that a leader of `epoch` uses, unless a later epoch has had a leader.
+    /// Returns whether the membership has changed. `on_view` or `update` must then follow.
+    bool set_configuration(const Configuration& members, Epoch epoch);
+    /// Decides again who is the incumbent, and who follows it. `elected` has just been elected.
+    void update(const ClusterState& state, NodeId elected = no_node);
     /// The cluster membership that the leader uses. It is empty if the protocol has no membership
     /// changes.
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
@@ -164,7 +165,11 @@ class Monitor {
     /// The simulation keeps this up to date if the protocol has a replicated log.
     [[nodiscard]] CommitWatch& commits() { return commits_; }
     [[nodiscard]] const CommitWatch& commits() const { return commits_; }
-    [[nodiscard]] std::span<const Failover> failovers() const { return failovers_; }
+    [[nodiscard]] std::span<const Failover> failovers() const { return elections().subspan(1); }
+    /// The first election, as a failover without a lost leader, and then all failovers.
+    [[nodiscard]] std::span<const Failover> elections() const { return elections_; }
+    /// False on a ring or a graph, where `Measures::no_connected_leader` has no meaning.
+    [[nodiscard]] bool measures_connection() const { return !is_graph_; }
     [[nodiscard]] std::span<const Violation> violations() const { return violations_; }
     void add_violation(const Violation& violation);
 
@@ -174,6 +179,20 @@ class Monitor {
     /// Whether there is exactly one acting leader, all live members follow it, and no member is
     /// still waiting to start.
     [[nodiscard]] bool agreed() const { return agreed_; }
+    /// The leader whose loss would begin a failover, or `no_node` during a failover.
+    [[nodiscard]] NodeId incumbent() const { return incumbent_; }
+    /// Whether there is an incumbent, and `is_agreed_on` holds for it.
+    [[nodiscard]] bool incumbent_is_agreed() const { return incumbent_is_agreed_; }
+    /// Whether all members that reach `leader` follow it, or are down or paused.
+    [[nodiscard]] EL_COLD bool is_agreed_on(NodeId leader, const ClusterState& state) const;
+    [[nodiscard]] bool reaches(NodeId a, NodeId b, const Network& network) const;
+    /// Whether `node` reaches fewer than half of the live members, counting itself.
+    [[nodiscard]] EL_COLD bool is_in_minority(NodeId node, const ClusterState& state) const;
+    /// Whether `node` reaches no live quorum or, in a protocol without quorums, is in a minority.
+    [[nodiscard]] EL_HOT bool is_cut_off(NodeId node, const ClusterState& state) const {
+        return kind_ == QuorumKind::none ? has_closed_links_ && is_in_minority(node, state)
+                                         : !reaches_quorum(node, state);
+    }
     /// Explains why the members do not agree on one leader. It assumes that some node acts as
     /// leader.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views,
@@ -197,7 +216,12 @@ class Monitor {
         return measures_.candidacies - candidacies_before_loss_;
     }
     /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
-    [[nodiscard]] NodeId leader(std::span<const View> views) const;
+    [[nodiscard]] NodeId newest_leader(std::span<const View> views) const;
+    /// The acting leader, or `no_node`. Among several, it prefers one that is not cut off, then the
+    /// highest epoch, then the most followers, and then the highest id.
+    [[nodiscard]] NodeId leader(const ClusterState& state) const {
+        return acting_.size() == 1 ? acting_.front() : best_leader(state, false);
+    }
 
     /// The monitor remembers at most this many epochs, and discards the oldest ones. Counts such as
     /// `split_votes` ignore elections in a discarded epoch.
@@ -227,8 +251,8 @@ class Monitor {
             member_info_[view.leader].followers += static_cast<NodeId>(by);
         }
     }
-    void change_role(NodeId node, const View& before, const View& after, Instant now,
-                     std::int64_t step, std::span<const View> views);
+    void change_role(NodeId node, const View& before, const View& after, std::int64_t step,
+                     const ClusterState& state);
     void check_election_safety(NodeId node, const View& after, Instant now, std::int64_t step);
     void begin_leadership(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step);
@@ -238,18 +262,29 @@ class Monitor {
     void set_leader(NodeId node, Epoch epoch);
     void end_leadership(NodeId node, const View& before, const View& after,
                         std::span<const View> views);
-    void note_candidacy(const View& before, const View& after, Instant now);
-    EL_COLD void note_suspicion(const View& before, const View& after, Instant now);
-    void note_loss(NodeId node, const View& after, Instant now);
+    void note_candidacy(Epoch epoch);
+    void note_detection(NodeId node, const ClusterState& state);
+    EL_COLD void note_loss(const ClusterState& state);
     void note_win(Epoch epoch);
     EpochRecord* record_of(Epoch epoch) {
         const bool is_last = !epochs_.empty() && epochs_.back().epoch == epoch;
         return is_last ? &epochs_.back() : find_record(epoch);
     }
     EpochRecord* find_record(Epoch epoch);
-    EL_COLD NodeId pick_among_leaders(std::span<const View> views) const;
-    EL_COLD void update_agreement_by_name(std::span<const View> views);
-    void update_agreement(std::span<const View> views, Instant now);
+    EL_COLD NodeId best_leader(const ClusterState& state, bool as_incumbent) const;
+    EL_HOT void choose_incumbent(const ClusterState& state, NodeId elected);
+    EL_HOT bool reaches_quorum(NodeId node, const ClusterState& state) const {
+        return by_name_ || has_closed_links_ ? reaches_quorum_by_name(node, state)
+                                             : live_ >= needed_;
+    }
+    EL_HOT bool is_followed(NodeId leader, std::span<const View> views) const {
+        return by_name_ ? is_followed_by_name(leader, views)
+                        : has_quorum(member_info_[leader].followers, members_);
+    }
+    EL_COLD bool reaches_quorum_by_name(NodeId node, const ClusterState& state) const;
+    EL_COLD bool is_followed_by_name(NodeId leader, std::span<const View> views) const;
+    [[nodiscard]] bool dissents(NodeId node, NodeId leader, std::span<const View> views) const;
+    EL_HOT bool is_followed_by_all(NodeId leader, std::span<const View> views) const;
 
     NodeId members_ = 0;
     // The number of live members that a leader needs, unless `by_name_` is set. It is more than
@@ -259,15 +294,24 @@ class Monitor {
     Checks checks_;
     // Whether it matters which members are live or follow a leader, and not only how many.
     bool by_name_ = false;
+    bool has_closed_links_ = false;
+    bool is_graph_ = false;
+    QuorumKind kind_ = QuorumKind::majority;
     Measures measures_;
     CommitWatch commits_;
     Configuration configuration_;
-    CopiedList<Failover> failovers_;
+    Epoch configuration_epoch_ = 0;
+    Epoch incumbents_epoch_ = 0;  // kept during a failover
+    NodeId incumbent_ = no_node;
+    bool incumbent_is_agreed_ = false;
+    CopiedList<Failover> elections_;
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;
     CopiedList<MemberInfo> member_info_;  // indexed by node id
-    CopiedList<NodeId> acting_;           // the ids of the acting leaders, in ascending order
-    NodeId candidates_ = 0;               // the number of members that are candidates
+    // The connected component of each member, by node id, on a graph with closed links.
+    CopiedList<NodeId> components_;
+    CopiedList<NodeId> acting_;  // the ids of the acting leaders, in ascending order
+    NodeId candidates_ = 0;      // the number of members that are candidates
     NodeId live_ = 0;
     NodeId begun_ = 0;  // the number of members with `has_begun` set
     NodeId last_leader_ = no_node;
@@ -278,7 +322,7 @@ class Monitor {
     Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
     // The newest epoch that has been discarded from `epochs_`. All older epochs are discarded too.
     Epoch forgotten_ = 0;
-    // The number of leader crashes and pauses since all live members last followed one leader.
+    // The number of leaders that were lost by a fault since the last agreed failover.
     std::int64_t failures_open_ = 0;
     std::int64_t candidacies_before_loss_ = 0;
     Instant last_fault_;

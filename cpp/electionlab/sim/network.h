@@ -2,6 +2,7 @@
 // reordering.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -66,10 +67,15 @@ class Network {
     /// Whether all links have the same settings and do nothing but delay messages. It is false if
     /// any link is cut, enforces FIFO order, or can lose, duplicate or reorder messages.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
-    /// Whether some link might block all messages. The test is quick but inexact. If it returns
-    /// false, there is certainly no such link.
+    /// Whether some link is cut or loses every message.
     [[nodiscard]] bool may_be_partitioned() const {
-        return cuts_ != 0 || !exceptions_.empty() || everywhere_.loss >= 1;
+        return cuts_ != 0 || everywhere_.loss >= 1 ||
+               std::any_of(exceptions_.begin(), exceptions_.end(),
+                           [](const LinkOverride& own) { return own.link.loss >= 1; });
+    }
+    /// Whether messages can get through in this direction.
+    [[nodiscard]] bool is_open(NodeId from, NodeId to) const {
+        return !is_cut(from, to) && link(from, to).loss < 1;
     }
     [[nodiscard]] const Link& link(NodeId from, NodeId to) const {
         return exceptions_.empty() ? everywhere_ : find(from, to);

@@ -8,7 +8,10 @@
 namespace electionlab {
 
 EL_SMALL Quorums::Quorums(const AnyProtocol& protocol, const void* options, NodeId members)
-    : protocol_(&protocol), options_(options), members_(members) {
+    : protocol_(&protocol),
+      options_(options),
+      members_(members),
+      topology_(protocol.topology(options, members)) {
     NodeId node = members;
     for (const ActorKind& kind : protocol.actors(options, members)) {
         for (NodeId left = kind.count; left > 0; --left) {

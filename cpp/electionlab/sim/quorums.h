@@ -8,6 +8,7 @@
 #include "electionlab/core/ids.h"
 #include "electionlab/core/quorum.h"
 #include "electionlab/node/configuration.h"
+#include "electionlab/node/topology.h"
 #include "electionlab/node/voting.h"
 
 namespace electionlab {
@@ -30,6 +31,8 @@ class Quorums {
     /// The services that take part in elections, such as a lease manager. A resource is not among
     /// them, because leaders only write to it.
     [[nodiscard]] std::span<const NodeId> services() const { return services_; }
+    /// The ring or graph over which a node must reach the others.
+    [[nodiscard]] const Topology& topology() const { return topology_; }
 
     [[nodiscard]] bool is_voter(NodeId node, const Configuration& current) const;
 
@@ -60,6 +63,7 @@ class Quorums {
     const AnyProtocol* protocol_;
     const void* options_;
     NodeId members_;
+    Topology topology_;
     QuorumKind kind_;
     bool needs_names_;
     std::vector<NodeId> non_voters_;  // in ascending order

@@ -73,8 +73,11 @@ bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<Random
             return false;
         }
         if (change.spec.min != change.spec.max) {
+            const Duration lag = simulation.is_warm_start()
+                                     ? simulation.warm_start_lag(node, change.timer, change.about)
+                                     : Duration{};
             timers.push_back(
-                {slot, node, change.timer, change.about, simulation.now_, change.spec});
+                {slot, node, change.timer, change.about, simulation.now_ + lag, change.spec});
         }
     }
     return true;

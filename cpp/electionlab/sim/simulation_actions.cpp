@@ -274,7 +274,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     }
     counts_.effective[kind] += effective ? 1 : 0;
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
-        update_connectivity();
+        monitor_.on_links(cluster_state());
+        view_changed_ = true;
     }
     // Tell the monitor about the fault, unless the action is `restart` or `resume`. These two
     // actions can change the leader immediately, so they have already told the monitor. The monitor

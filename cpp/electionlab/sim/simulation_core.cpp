@@ -77,6 +77,9 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
                    {.one_leader_per_epoch = description_->about.epochs,
                     .one_leader_at_a_time = config_->one_leader_at_a_time},
                    quorums_.get());
+    if (network_.may_be_partitioned()) {
+        monitor_.on_links(cluster_state());
+    }
 }
 
 Instant SimulationCore::next_time() {
@@ -518,31 +521,10 @@ void SimulationCore::match_message_triggers(NodeId node, std::size_t kind) {
 
 // --- links ---
 
-void SimulationCore::update_connectivity() {
-    const auto is_open = [&](NodeId from, NodeId to) {
-        return !network_.is_cut(from, to) && network_.link(from, to).loss < 1;
-    };
-    const auto is_connected = [&](NodeId leader) {
-        const auto is_linked = [&](NodeId node) {
-            const Role role = node <= actors_ ? views_[node - 1].role : Role::down;
-            const bool live = role != Role::down && role != Role::paused;
-            return live && (node == leader || (is_open(leader, node) && is_open(node, leader)));
-        };
-        return quorums_->has_quorum(is_linked, monitor_.configuration());
-    };
-    const auto acting = monitor_.acting();
-    monitor_.on_links(std::any_of(acting.begin(), acting.end(), is_connected), now_);
-}
-
-void SimulationCore::note_service_change() {
-    monitor_.on_service(views_with_services());
-    update_connectivity();
-}
-
 void SimulationCore::note_never_started(NodeId node) {
     if (node <= members_) {
-        monitor_.on_never_started(node, now_, views_with_services());
-        update_connectivity();
+        monitor_.on_never_started(node, cluster_state());
+        view_changed_ = true;
     }
 }
 

@@ -187,7 +187,7 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] NodeId actors() const { return actors_; }
     [[nodiscard]] const View& view(NodeId node) const { return views_[node - 1]; }
     [[nodiscard]] std::span<const View> views() const { return {views_.data(), members_}; }
-    [[nodiscard]] NodeId leader() const { return monitor_.leader(views()); }
+    [[nodiscard]] NodeId leader() const { return monitor_.leader(cluster_state()); }
     [[nodiscard]] const Monitor& monitor() const { return monitor_; }
     [[nodiscard]] const Quorums& quorums() const { return *quorums_; }
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
@@ -320,10 +320,6 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     void match_message_triggers(NodeId node, std::size_t kind);
 
     // --- links ---
-    // Tells the monitor whether a leader can exchange messages with a quorum.
-    void update_connectivity();
-    // Tells the monitor that a service has started, crashed, been paused or resumed.
-    EL_COLD void note_service_change();
     // Tells the monitor that a member crashed or was paused before it had started.
     void note_never_started(NodeId node);
     bool set_cut(NodeId from, NodeId to, bool cut);
@@ -358,6 +354,9 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     // --- helpers ---
     [[nodiscard]] std::span<const View> views_with_services() const {
         return {views_.data(), actors_};
+    }
+    [[nodiscard]] ClusterState cluster_state() const {
+        return {views_with_services(), network_, now_};
     }
     std::uint64_t next_order() { return order_++; }
     [[nodiscard]] const NodeConfig& node_config(NodeId node) const {

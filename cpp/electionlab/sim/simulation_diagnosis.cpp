@@ -18,10 +18,6 @@ constexpr std::string_view impossible = "no leader is possible: ";
 
 bool is_up(const View& view) { return view.role != Role::down && view.role != Role::paused; }
 
-Duration median(const Distribution& distribution) {
-    return distribution.draw(std::uint64_t{1} << 63);
-}
-
 std::string whole_ms(Duration duration) {
     return std::to_string(std::llround(duration.to_ms())) + " ms";
 }
@@ -104,12 +100,7 @@ std::span<const NodeId> Simulation::needed_services() const {
                                                   : quorums_->services();
 }
 
-bool Simulation::linked(NodeId a, NodeId b) const {
-    const auto open = [&](NodeId from, NodeId to) {
-        return !network_.is_cut(from, to) && network_.link(from, to).loss < 1;
-    };
-    return a == b || (open(a, b) && open(b, a));
-}
+bool Simulation::linked(NodeId a, NodeId b) const { return monitor_.reaches(a, b, network_); }
 
 EL_SMALL std::string Simulation::why_no_leader() const {
     NodeId waiting = 0;  // the number of members that have not started yet
@@ -165,10 +156,10 @@ EL_SMALL std::string Simulation::why_no_leader() const {
 
 EL_SMALL std::optional<Duration> Simulation::median_round_trip() const {
     const auto trip = [&](NodeId a, NodeId b) {
-        Duration sum = median(network_.link(a, b).delay) + median(network_.link(b, a).delay);
+        Duration sum = network_.link(a, b).delay.median() + network_.link(b, a).delay.median();
         for (const NodeId node : {a, b}) {
-            sum =
-                sum + median(node_config(node).processing) + median(node_config(node).write_delay);
+            sum = sum + node_config(node).processing.median() +
+                  node_config(node).write_delay.median();
         }
         return sum;
     };
@@ -263,27 +254,12 @@ EL_SMALL std::string Simulation::what_hinders() const {
                : "nodes ran for election " + std::to_string(candidacies) + " times, and nobody won";
 }
 
-bool Simulation::is_in_minority(NodeId node) const {
-    if (!network_.may_be_partitioned()) {
-        return false;
-    }
-    NodeId reached = 0;
-    for (NodeId other = 1; other <= members_; ++other) {
-        reached += is_up(view(other)) && linked(node, other) ? 1 : 0;
-    }
-    return 2 * reached < monitor_.live_members() || (reached == 1 && monitor_.live_members() > 1);
-}
-
 EL_SMALL std::string Simulation::out_of_reach(NodeId leader) const {
-    if (quorums_->kind() == QuorumKind::none) {
-        return is_in_minority(leader) ? "most of the other live nodes" : "";
-    }
-    const auto reaches = [&](NodeId node) {
-        return node <= actors_ && is_up(view(node)) && linked(leader, node);
-    };
-    return quorums_->has_quorum(reaches, monitor_.configuration()) ? ""
-           : std::ranges::all_of(needed_services(), reaches)       ? "a quorum"
-                                                                   : "the service";
+    const auto reaches = [&](NodeId node) { return is_up(view(node)) && linked(leader, node); };
+    return !monitor_.is_cut_off(leader, cluster_state())     ? ""
+           : quorums_->kind() == QuorumKind::none            ? "most of the other live nodes"
+           : std::ranges::all_of(needed_services(), reaches) ? "a quorum"
+                                                             : "the service";
 }
 
 EL_SMALL Diagnosis Simulation::explain() const {
@@ -317,23 +293,6 @@ EL_SMALL Diagnosis Simulation::explain() const {
     return found;
 }
 
-bool Simulation::is_followed_where_linked(NodeId leader) const {
-    if (monitor_.agreed() || !network_.may_be_partitioned()) {
-        return monitor_.agreed();
-    }
-    const Configuration& configuration = monitor_.configuration();
-    for (NodeId node = 1; node <= members_; ++node) {
-        const Slot& slot = slots_[node - 1];
-        const bool holds_out =
-            is_up(view(node)) ? view(node).leader != leader : !slot.started && !slot.paused;
-        if (holds_out && (configuration.empty() || configuration.has_member(node)) &&
-            linked(leader, node)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 NodeId Simulation::new_leader(const NewLeader& wanted) const {
     NodeId found = no_node;
     for (const NodeId node : monitor_.acting()) {
@@ -342,10 +301,11 @@ NodeId Simulation::new_leader(const NewLeader& wanted) const {
             continue;
         }
         // Late votes can elect a node in an epoch that another leader has already superseded.
-        const bool is_superseded =
-            description_->about.epochs && view(node).epoch < view(leader()).epoch;
-        if (!is_superseded && !(node == wanted.previous && is_in_minority(node)) &&
-            (!wanted.agreed || is_followed_where_linked(node))) {
+        const bool is_superseded = description_->about.epochs &&
+                                   view(node).epoch < view(monitor_.newest_leader(views())).epoch;
+        if (!is_superseded &&
+            !(node == wanted.previous && monitor_.is_cut_off(node, cluster_state())) &&
+            (!wanted.agreed || monitor_.is_agreed_on(node, cluster_state()))) {
             found = node;
         }
     }

@@ -21,16 +21,63 @@ void Simulation::forget_memory(NodeId node) {
 // change in the leader's list of members. The monitor needs this list to decide whether a quorum or
 // all members follow the leader.
 void Simulation::follow_leaders_log(NodeId node, bool observable_changed) {
-    const NodeId leader = monitor_.leader(views());
+    const NodeId leader = monitor_.newest_leader(views());
     if (node == leader || observable_changed) {
         watch_commits(leader);
     }
-    const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
-    if (members != nullptr && *members != monitor_.configuration()) {
-        monitor_.on_configuration(*members, now_, views_with_services());
-        update_connectivity();
+    if (leader != no_node && adopt_configuration(leader)) {
+        monitor_.update(cluster_state());
         view_changed_ = true;
     }
+}
+
+bool Simulation::adopt_configuration(NodeId leader) {
+    const Configuration* members = protocol_->configuration(cell(leader));
+    return members != nullptr && monitor_.set_configuration(*members, view(leader).epoch);
+}
+
+void Simulation::set_initial_leader(NodeId leader) {
+    initial_leader_ = reinterpret_cast<ContextBase*>(context_)->initial_leader = leader;
+    place_nodes();
+}
+
+bool Simulation::is_starting_warm() {
+    return initial_leader_ != no_node && !queue_.empty() && queue_.top().at == 0 &&
+           bodies_[queue_.top().slot()].tags.kind == PendingKind::start;
+}
+
+// Returns how much later a timer starts that `node` has just set in a warm start. The heartbeats of
+// time 0 are not simulated, but a timer that they would restart must wait for their arrival. The
+// first gap between heartbeats would otherwise be too long by the link's delay.
+Duration Simulation::warm_start_lag(NodeId node, std::uint32_t timer, NodeId about) const {
+    // The timers of leases and sessions count from a request, so a lag would make them unsafe.
+    if (node > members_ || !quorums_->services().empty()) {
+        return {};
+    }
+    const auto delay = [&](NodeId from, NodeId to) {
+        return from == to
+                   ? Duration{}
+                   : network_.link(from, to).delay.median() + node_config(to).processing.median();
+    };
+    if (about != no_node) {
+        return delay(about, node);
+    }
+    if (node != initial_leader_) {
+        // If a node watches its peers with timers of their own, its other timers send heartbeats.
+        const auto watches = [](const auto& change) {
+            return change.set && change.about != no_node;
+        };
+        const auto& changes = effects_->timers();
+        return std::any_of(changes.begin(), changes.end(), watches) ? Duration{}
+                                                                    : delay(initial_leader_, node);
+    }
+    Duration round_trip{};
+    if (description_->timers[timer] == description_->about.quorum_timer) {
+        for (NodeId other = 1; other <= members_; ++other) {
+            round_trip = std::max(round_trip, delay(node, other) + delay(other, node));
+        }
+    }
+    return round_trip;
 }
 
 // Tells the monitor how far the log of `leader` has got, or that there is no leader.
@@ -266,7 +313,7 @@ bool Simulation::crash(NodeId node) {
         // A cluster with an initial leader is assumed to have been running before time 0, so this
         // node's disk should already hold state from that time. Run the node's start handler to
         // create that state.
-        if (config_->initial_leader != no_node) {
+        if (initial_leader_ != no_node) {
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
             copy_disk(published_of(slot), cell_of(slot));

@@ -40,7 +40,10 @@ class TrialRunner {
         Instant from;
         Measures measures;
         std::int64_t sent = 0;
-        std::size_t failovers = 0;
+        /// The number of `Monitor::elections` just before the experiment's fault.
+        std::size_t elections = 1;
+        NodeId incumbent = no_node;
+        bool was_agreed = false;  ///< whether the last of these elections was agreed by then
         bool measured = true;
     };
 
@@ -48,6 +51,7 @@ class TrialRunner {
     bool run_until(Simulation& simulation, Instant until, const Stop& stop, bool& found) const;
     EL_HOT bool apply_actions(std::uint64_t trial);
     EL_HOT bool run_to_end(Simulation& simulation, Instant end, bool& found) const;
+    [[nodiscard]] EL_HOT const Failover* first_failover() const;
     bool run_trial(std::uint64_t trial, TrialTable& table, std::size_t row);
     void write_row(bool found, TrialTable& table, std::size_t row) const;
 

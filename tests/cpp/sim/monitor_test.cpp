@@ -22,7 +22,8 @@ struct ManualMonitor {
     void set_view(std::int64_t at_ms, NodeId node, Role role, NodeId leader, Epoch epoch) {
         const View before = views[node - 1];
         views[node - 1] = {role, leader, epoch};
-        monitor.on_view(node, before, views[node - 1], Instant{} + ms(at_ms), ++step, views);
+        monitor.on_view(node, before, views[node - 1], ++step,
+                        {views, network, Instant{} + ms(at_ms)});
     }
     void all_start() {
         for (NodeId node = 1; node <= views.size(); ++node) {
@@ -30,6 +31,7 @@ struct ManualMonitor {
         }
     }
     Monitor monitor;
+    Network network;
     std::vector<View> views;
     std::int64_t step = 0;
 };
@@ -123,7 +125,7 @@ TEST_CASE("measures: agreement does not wait for a member that crashed before it
     t.set_view(5, 1, Role::follower, 2, 1);
     CHECK_FALSE(t.monitor.agreed());
     CHECK(t.monitor.why_not_agreed(t.views) == "node 3 has never started");
-    t.monitor.on_never_started(3, Instant{} + ms(7), t.views);
+    t.monitor.on_never_started(3, {t.views, t.network, Instant{} + ms(7)});
     CHECK(t.monitor.agreed());
     CHECK(t.monitor.measures().first_agreement == Instant{} + ms(7));
     t.set_view(8, 1, Role::follower, no_node, 1);

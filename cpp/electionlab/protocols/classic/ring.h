@@ -168,7 +168,9 @@ struct Ring {
     /// Elections travel clockwise. Acknowledgements, heartbeats and messages that skip a dead node
     /// leave the ring, but the ring is still what a picture should show.
     static Topology topology(const Options& options, NodeId members) {
-        return Topology::ring(options.order, members, /*directed=*/true);
+        Topology ring = Topology::ring(options.order, members, /*directed=*/true);
+        ring.uses_all_links = true;
+        return ring;
     }
 
  private:

@@ -198,7 +198,8 @@ About Raft<MaxNodes>::about() {
             .clock = "monotonic",
             .epochs = true,
             .majority = true,
-            .epoch_word = "term"};
+            .epoch_word = "term",
+            .quorum_timer = "election"};
 }
 
 template <std::size_t MaxNodes>
