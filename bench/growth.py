@@ -169,7 +169,7 @@ def by_trials(most: int) -> list[Row]:
     """Times growing numbers of leader crashes, alternating between one and two threads."""
     raft = make_protocol("raft", 5)
     config = make_config(initial_leader=1, seed=1)
-    experiment = leader_crash().engine_form(raft)
+    experiment = leader_crash().engine_form(raft, {})
 
     def seconds(trials: int, threads: int) -> float:
         start = time.perf_counter()

@@ -403,6 +403,11 @@ class Cluster:
         Every violation of an invariant, as dictionaries.
         """
     @property
+    def _last_event(self) -> int:
+        """
+        The last event of the recorded run. It is greater than `event_count` after going back.
+        """
+    @property
     def _leader_id(self) -> int:
         """
         The acting leader with the highest epoch, or 0 if there is none.
@@ -413,14 +418,14 @@ class Cluster:
         The simulated time in whole nanoseconds since the start.
         """
     @property
-    def acting_leaders(self) -> int:
+    def _records(self) -> bool:
         """
-        How many nodes act as leader.
+        Whether trace and history are kept.
         """
     @property
-    def actors(self) -> int:
+    def acting_leaders(self) -> list[int | str]:
         """
-        The number of members plus the number of services.
+        The labels of the nodes that act as leader, in sorted order.
         """
     @property
     def agreed(self) -> bool:
@@ -433,24 +438,19 @@ class Cluster:
         How many events have happened.
         """
     @property
-    def last_event(self) -> int:
-        """
-        The last event of the recorded run. It is greater than `event_count` after going back.
-        """
-    @property
     def leader(self) -> int | str | None:
         """
         The node that acts as leader, or None. If several nodes act as leader, this is the one with the highest epoch.
         """
     @property
-    def live_members(self) -> int:
+    def live_members(self) -> list[int | str]:
         """
-        How many members are up and not paused.
+        The labels of the `members` that are up and not paused.
         """
     @property
-    def members(self) -> int:
+    def members(self) -> list[int | str]:
         """
-        The number of members, not counting services.
+        The labels of the current members, in sorted order. Services are not members, and neither are machines that have been removed or have never joined.
         """
     @property
     def now(self) -> float:
@@ -461,11 +461,6 @@ class Cluster:
     def quorum_kind(self) -> str:
         """
         What a leader needs: 'majority' (of the voters), 'custom' (another rule, such as weights), 'service' (only the protocol's services) or 'none'.
-        """
-    @property
-    def records(self) -> bool:
-        """
-        Whether trace and history are kept.
         """
 class StopFlag:
     """
@@ -675,4 +670,4 @@ roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
 session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
 signs: list[typing.Any] = ['beat', 'ack', 'ask', 'entries', 'yes', 'no', 'lead']
-trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'committed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'no_commit_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'measured', 'censored', 'violated']
+trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'committed_ms', 'elapsed_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'no_commit_ms', 'split_brain_ms', 'candidacies', 'epochs_with_candidates', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'event_count', 'old_leader', 'leader', 'measured', 'censored', 'violated']

@@ -17,9 +17,12 @@ from __future__ import annotations
 import bisect
 import dataclasses
 import inspect
+import itertools
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+import random
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from electionlab import _core
 from electionlab._util.attributes import suggest_names
@@ -43,15 +46,30 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 #: The conditions that can end a trial (one simulation of a sweep). "agreed" means that all live
-#: nodes follow one leader. "elected" means that some node acts as leader. "committed" means that a
-#: new log entry is committed. "horizon" means that the time limit is reached.
+#: members that reach the leader follow it. "elected" means that a leader acts and is not cut off.
+#: "committed" means that a new log entry is committed. "horizon" means the time limit.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "committed", "horizon")
 
 TimedAction = tuple[Any, Action]
 
-#: The value of ``leader`` that means the first node that may lead. If a node has this label, it
-#: means that node.
-FIRST = "first"
+#: The values of ``leader`` that mean the first node that may lead, and each such node in turn. If a
+#: node has one of these labels, it means that node.
+FIRST, ANY = "first", "any"
+
+# In these protocols, the labels decide who leads a healthy cluster.
+_ORDERED_BY_LABEL = (
+    "bully",
+    "garcia_molina",
+    "heartbeat_election",
+    "invitation",
+    "omega",
+    "ring",
+    "swim",
+)
+# The options of built-in protocols by which one possible leader may differ from another.
+_OPTIONS_BY_NODE = ("histories", "logs", "priorities", "terms")
+# The trials of a partition take turns through about this many splits at most.
+_MAX_SPLITS = 200
 
 
 def _read_fraction(name: str, value: Any) -> float | tuple[float, float]:
@@ -74,12 +92,6 @@ def _read_time_span(name: str, value: Any) -> float | tuple[float, float]:
     return ends[0], ends[1]
 
 
-def _add_time_span(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[float, float]:
-    if isinstance(by_ms, tuple):
-        return at_ms + by_ms[0], at_ms + by_ms[1]
-    return at_ms + by_ms
-
-
 def _check_member(name: str, node: Label, protocol: Any) -> Label:
     """Validates that the argument ``name`` is one of the protocol's members."""
     if isinstance(protocol.nodes_as_given, int):
@@ -89,18 +101,53 @@ def _check_member(name: str, node: Label, protocol: Any) -> Label:
     return node
 
 
-def _first_that_may_lead(protocol: Any) -> Label:
-    """Returns the first node that ``protocol`` accepts as its initial leader."""
+def _built_in_name(protocol: Any) -> str:
+    """Returns the name of the election in the catalogue, or "" for a protocol in Python."""
+    return protocol.name.removesuffix("_with_workload") if isinstance(protocol, Protocol) else ""
+
+
+def _possible_leaders(protocol: Any, config: Mapping[str, Any]) -> Iterator[Label]:
+    """Yields the nodes that ``protocol`` accepts as its initial leader, or raises ValueError."""
     refusals = []
     # Bully's nodes ignore the heartbeats of a lower node, so only the highest can stay the leader.
-    for node in reversed(protocol.labels) if protocol.name == "bully" else protocol.labels:
+    for node in protocol.labels[:: -1 if _built_in_name(protocol) == "bully" else 1]:
         try:
-            Cluster(protocol, initial_leader=node, seed=0, record=False)
+            setup = {"initial_leader": node, "options": config.get("options", {}), "seed": 0}
+            Cluster.__new__(Cluster)._start(protocol, setup, record=False)
         except ValueError as error:
             refusals.append(error)
         else:
-            return cast("Label", node)
-    raise refusals[0]
+            yield node
+    if len(refusals) == protocol.nodes:
+        raise refusals[0]
+
+
+def _leader_matters(protocol: Any, config: Mapping[str, Any]) -> bool:
+    """Whether several nodes could be the leader, and nodes or links differ."""
+    if isinstance(protocol, Protocol):
+        if _built_in_name(protocol) in _ORDERED_BY_LABEL or not protocol.about["fails_over"]:
+            return False
+        options = protocol.options
+        if any(map(options.get, _OPTIONS_BY_NODE)) or isinstance(options.get("quorum"), Mapping):
+            return True
+    elif protocol.topology.edges is not None:
+        return True
+    return any([config.get("network", {}).get("links"), config.get("nodes"), config.get("options")])
+
+
+def worst_link(network: Mapping[str, Any]) -> tuple[float, float]:
+    """Returns the longest usual delay in ms and the highest loss among a configuration's links."""
+
+    def usual_ms(delay: Any) -> float:
+        if isinstance(delay, Mapping):
+            return float(sorted(_core.draw_distribution(dict(delay), 100, 0))[90])
+        return float(max(delay) if isinstance(delay, (list, tuple)) else delay)
+
+    links = [network, *(own["link"] for own in network.get("links", ()))]
+    return (
+        max(usual_ms(link.get("one_way_delay_ms", 0)) for link in links),
+        max(link.get("loss_probability", 0) for link in links),
+    )
 
 
 def _ping_interval(options: Mapping[str, Any]) -> float:
@@ -151,9 +198,29 @@ def heartbeat_interval_of(
 
 def _own_interval(protocol: Any) -> float:
     """Returns the protocol's entry in `_HEARTBEAT_INTERVALS` in ms, or 0 if it has none."""
-    name = protocol.name.removesuffix("_with_workload")
-    is_listed = isinstance(protocol, Protocol) and name in _HEARTBEAT_INTERVALS
-    return float(_HEARTBEAT_INTERVALS[name](protocol.options)) if is_listed else 0.0
+    interval = _HEARTBEAT_INTERVALS.get(_built_in_name(protocol))
+    return float(interval(protocol.options)) if interval else 0.0
+
+
+def _all_phases(protocol: Any, interval_ms: float, *, leader_lives: bool) -> tuple[int, int]:
+    """Returns how many heartbeat intervals to wait, and how many then cover all phases of timers."""
+    options = protocol.options if isinstance(protocol, Protocol) else {}
+
+    def cycle(period_ms: float) -> int:
+        ratio = Fraction(period_ms / interval_ms if interval_ms else 1)
+        return max(1, ratio.limit_denominator(12).numerator)
+
+    name = _built_in_name(protocol)
+    if name == "zab":
+        return 1, 2  # The leader pings twice in a tick.
+    if name in ("zk_lock", "zk_recipe") and not any(options["ping_interval_ms"]):
+        return 1, math.lcm(cycle(options["tick_ms"]), cycle(options.get("poll_interval_ms", 0)))
+    if name in _HEARTBEAT_INTERVALS:
+        # These timers start together, and need some rounds of jitter to drift apart.
+        return 6, 12
+    if leader_lives and options.get("check_quorum"):
+        return 1, cycle(options["quorum_timeout_ms"] or options["election_timeout_ms"][0])
+    return 1, 1
 
 
 @explained
@@ -166,12 +233,14 @@ class Experiment:
     The experiment defines which faults occur, when measuring starts, and when a trial ends.
 
     Attributes:
-        until: What ends a trial after its last action. With "agreed", every live node must follow
-            the acting leader. With "elected", some node must act as leader. With "committed",
+        until: What ends a trial after its last action. With "agreed", every live member that
+            reaches the leader must follow it. With "elected", a leader must act and not be cut
+            off; docs/reference/measures.md defines both. With "committed",
             a client proposes a value to every leader, and one of these values must be committed.
             That needs a protocol with a log. With "horizon", the trial always runs until
             ``horizon_ms``.
-        horizon_ms: A trial's time limit, counted from the start of measuring. Must be above 0.
+        horizon_ms: A trial's time limit, counted from the start of measuring, or from the loss of
+            the leader if that comes later. Must be above 0.
     """
 
     kind: ClassVar[str] = ""
@@ -181,6 +250,8 @@ class Experiment:
     #: The names of the values that are measured in each simulation of the sweep. It is None for a
     #: `custom` experiment, because the user's function decides what to measure.
     measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
+    # Whether the times of the later actions count from the first one.
+    _times_are_relative: ClassVar[bool] = False
 
     until: str = "agreed"
     horizon_ms: float = 60_000.0
@@ -212,16 +283,26 @@ class Experiment:
                 raise ValueError(f"{name}: {meant(name, self.parameters, f'{self.kind} takes')}")
         return dataclasses.replace(self, **changes)
 
-    def initial_leader(self, protocol: Any) -> Label | None:
-        """Returns the node that leads when each simulation starts, or None if no node does."""
+    def initial_leaders(self, protocol: Any, config: Mapping[str, Any]) -> list[Label | None]:
+        """Returns the nodes that take turns to lead at the start of a trial, or [None].
+
+        ``config`` is the cluster's configuration, which says whether nodes or links differ.
+        """
         leader = getattr(self, "leader", None)
         if leader is None:
-            return None
-        if leader == FIRST and FIRST not in protocol.labels:
-            return _first_that_may_lead(protocol)
-        return _check_member("leader", leader, protocol)
+            return [None]
+        if leader not in (FIRST, ANY) or leader in protocol.labels:
+            return [_check_member("leader", leader, protocol)]
+        rotates = leader == ANY and _leader_matters(protocol, config)
+        return list(itertools.islice(_possible_leaders(protocol, config), None if rotates else 1))
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
+    def _turns(
+        self, protocol: Any, leaders: Sequence[Label | None], config: Mapping[str, Any]
+    ) -> list[list[TimedAction]]:
+        """Returns the lists of timed actions through which the trials take turns."""
+        return [self._moments(protocol, config)]
+
+    def _moments(self, protocol: Any, config: Mapping[str, Any]) -> list[TimedAction]:
         """Returns the experiment's faults and other actions as (time, action) pairs.
 
         Each time is in ms, and is either a number or a (low, high) range.
@@ -231,9 +312,9 @@ class Experiment:
     def measured(self) -> tuple[int, bool]:
         """Says when measuring starts in each simulation, as a pair (index, only_leaderless).
 
-        Measuring starts at the action with this index in `moments`, or at time 0 if the index is
-        -1. If ``only_leaderless`` is true, the simulation is measured only if that action leaves
-        the cluster without a leader.
+        Measuring starts at the action with this index, or at time 0 if the index is
+        -1. If ``only_leaderless`` is true, the simulation is measured only if that action begins
+        a failover.
         """
         return -1, False
 
@@ -250,7 +331,7 @@ class Experiment:
                 "measure_from=None: must be the index of an action with until='committed', "
                 "because a commit before the actions would otherwise end the trial"
             )
-        at = moments[first][0] if moments else 0.0
+        at = moments[first][0] if moments and not self._times_are_relative else 0.0
         earliest, latest = at if isinstance(at, tuple) else (at, at)
         propose = command("trigger", "Propose", value=0)
         found: list[TimedAction] = [(earliest, when(propose, role="leader", every=True))]
@@ -261,21 +342,29 @@ class Experiment:
             found.append((latest, command("leader", "Propose", value=0)))
         return found
 
-    def engine_form(self, protocol: Any) -> dict[str, Any]:
+    def engine_form(self, protocol: Any, config: Mapping[str, Any]) -> dict[str, Any]:
         """Converts this experiment to the dict that the engine needs to run it on ``protocol``.
 
         Raises:
             ValueError: A parameter does not fit the protocol; the message names it.
         """
         first, only_leaderless = self.measured()
-        moments = self.moments(protocol)
-        if self.until == "committed":
-            moments = [*moments, *self._proposals(protocol, moments)]
-        return {
-            "moments": [
-                {"at_ms": list(at) if isinstance(at, tuple) else at, "action": dict(action)}
-                for at, action in moments
-            ],
+        leaders = self.initial_leaders(protocol, config)
+        turns = self._turns(protocol, leaders, config)
+        proposals = self._proposals(protocol, turns[0]) if self.until == "committed" else []
+        moments = []
+        for k, variants in enumerate(zip(*(turn + proposals for turn in turns), strict=True)):
+            at, actions = variants[0][0], [dict(action) for _, action in variants]
+            moments.append(
+                {
+                    "at_ms": list(at) if isinstance(at, tuple) else at,
+                    "action": actions if len(actions) > 1 else actions[0],
+                }
+            )
+            if k and self._times_are_relative:
+                moments[k]["after"] = 0
+        return ({"leaders": leaders} if len(leaders) > 1 else {}) | {
+            "moments": moments,
             "from": first,
             "until": self.until,
             "horizon_ms": self.horizon_ms,
@@ -306,28 +395,31 @@ class WithLeader(Experiment):
 
     Attributes:
         at: When the fault happens, as a fraction of the heartbeat interval. 0 is when the leader
-            sends a heartbeat (or, at the start, when all nodes have just heard one), and 1 is when
-            it sends the next. A range is sampled uniformly.
+            sends a heartbeat, and 1 is when it sends the next. A range is sampled uniformly.
         after_heartbeats: The number of whole heartbeat intervals before the fault. With 0, the
             nodes' timers were all set at the same instant, so more nodes run for election at once.
+            By default the fault waits for heartbeats to cross the slowest link, and with the
+            default ``at`` it is drawn from enough intervals to cover the slower timers too.
         heartbeat_interval_ms: The time between heartbeats. The default is the protocol's option of
             that name, or else the time between its pings, checks or lease renewals. For a protocol
             of your own without that option, the default ``at`` uses 1000 ms.
-        leader: The initial leader, which all nodes have just heard from. The default, "first", is
-            the first node that may lead, so never a non-voter or a witness, and in Bully the
-            highest. With None, the cluster elects its own leader during ``warm_up_ms``.
+        leader: The initial leader. "first" is the first node that may lead, so never a non-voter
+            or a witness, and in Bully the highest. The default, "any", is the same if all nodes and
+            links are alike, and otherwise the trials take turns through all nodes that may lead.
+            With None, the cluster elects its own leader during ``warm_up_ms``.
         warm_up_ms: How long the cluster runs before the first of those heartbeat intervals.
     """
 
     at: float | tuple[float, float] = (0.0, 1.0)
-    after_heartbeats: int = 1
+    after_heartbeats: int | None = None
     heartbeat_interval_ms: float | None = None
-    leader: Label | None = FIRST
+    leader: Label | None = ANY
     warm_up_ms: float = 0.0
 
     def _check(self) -> None:
         object.__setattr__(self, "at", _read_fraction("at", self.at))
-        whole_number("after_heartbeats", self.after_heartbeats, 0, 10**6)
+        if self.after_heartbeats is not None:
+            whole_number("after_heartbeats", self.after_heartbeats, 0, 10**6)
         milliseconds("warm_up_ms", self.warm_up_ms)
         if self.heartbeat_interval_ms is not None:
             milliseconds("heartbeat_interval_ms", self.heartbeat_interval_ms)
@@ -337,19 +429,27 @@ class WithLeader(Experiment):
                 "somebody can be elected"
             )
 
-    def moment_ms(self, protocol: Any) -> float | tuple[float, float]:
+    def moment_ms(self, protocol: Any, config: Mapping[str, Any]) -> float | tuple[float, float]:
         """Returns the time of the fault in ms since the start, or a (low, high) range of times."""
         any_phase = self.at == (0, 1)
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms, any_phase=any_phase)
-        start = self.warm_up_ms + self.after_heartbeats * interval
+        wait, intervals = self.after_heartbeats, 1
+        if wait is None:
+            wait, cycle = _all_phases(protocol, interval, leader_lives=self.kind == "partition")
+            intervals = cycle if any_phase else 1
+            # The heartbeat of time 0 cannot be cut or lost, so it must no longer matter.
+            # `experiment` in debugger/web/playground.js does the same.
+            delay_ms, loss = worst_link(config.get("network", {}))
+            wait += int(delay_ms / interval if interval else 0) + (loss > 0.03)
+        start = self.warm_up_ms + wait * interval
         if isinstance(self.at, tuple):
-            return start + self.at[0] * interval, start + self.at[1] * interval
+            return start + self.at[0] * interval, start + self.at[1] * interval * intervals
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
         """Starts measuring at the fault.
 
-        Skips a simulation if a node still leads after the fault.
+        Skips a simulation if the fault begins no failover.
         """
         return 0, True
 
@@ -372,10 +472,10 @@ class LeaderCrash(WithLeader):
         if self.restart_after_ms is not None:
             milliseconds("restart_after_ms", self.restart_after_ms)
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
+    def _moments(self, protocol: Any, config: Mapping[str, Any]) -> list[TimedAction]:
         """Returns one timed action, which crashes the leader."""
         lost = crash("leader", restart_after_ms=self.restart_after_ms)
-        return [(self.moment_ms(protocol), lost)]
+        return [(self.moment_ms(protocol, config), lost)]
 
 
 @explained
@@ -395,10 +495,10 @@ class Pause(WithLeader):
         super()._check()
         milliseconds("lasting_ms", self.lasting_ms)
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
+    def _moments(self, protocol: Any, config: Mapping[str, Any]) -> list[TimedAction]:
         """Returns one timed action, which pauses the leader for ``lasting_ms``."""
         held = pause_action("leader", resume_after_ms=self.lasting_ms)
-        return [(self.moment_ms(protocol), held)]
+        return [(self.moment_ms(protocol, config), held)]
 
 
 @explained
@@ -409,52 +509,65 @@ class Partition(WithLeader):
     By default the leader's side is not a quorum, and the other side is one if possible. Non-voters
     and services are on the other side. A resource keeps its links to both sides.
 
-    The old leader may keep acting as leader, and ``elected_ms`` starts counting only when no leader
-    is left. The measures ``no_majority_leader_ms`` and ``split_brain_ms`` are therefore more useful
-    here.
+    The failover begins at the cut, although the old leader may keep acting. If the partition heals
+    before a successor is elected, the old leader may be its own successor.
 
     Attributes:
-        at: When the links are cut, as a fraction of the heartbeat interval from 0 to 1. A range is
-            not allowed, because the healing time is drawn independently, which would change the
-            partition's length.
-        lasting_ms: How long the partition lasts. A range is sampled uniformly.
+        lasting_ms: How long the partition lasts. A range is sampled uniformly. With None, it never
+            heals.
         leader_side: The number of members on the leader's side. The side consists of the leader and
-            the voters that come after it. The default is the largest minority.
+            the voters that come after it. If the trials take turns through the leaders, they also
+            do so through its companions. The default is the largest minority.
     """
 
     kind: ClassVar[str] = "partition"
+    _times_are_relative: ClassVar[bool] = True
 
-    at: float = 0.5
-    lasting_ms: float | tuple[float, float] = 1_000.0
+    lasting_ms: float | tuple[float, float] | None = 1_000.0
     leader_side: int | None = None
 
     def _check(self) -> None:
         super()._check()
-        at: Any = self.at
-        if isinstance(at, tuple):
-            raise ValueError(f"at={at!r}: must be a number from 0 to 1 here, not a range")
-        object.__setattr__(self, "lasting_ms", _read_time_span("lasting_ms", self.lasting_ms))
+        if self.lasting_ms is not None:
+            object.__setattr__(self, "lasting_ms", _read_time_span("lasting_ms", self.lasting_ms))
         if self.leader is None:
             raise ValueError("leader=None: must be a node here, which the partition cuts off")
         if self.leader_side is not None:
             whole_number("leader_side", self.leader_side, 1)
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
-        """Returns two timed actions. The first creates the partition and the second heals it."""
+    def _turns(
+        self, protocol: Any, leaders: Sequence[Label | None], config: Mapping[str, Any]
+    ) -> list[list[TimedAction]]:
         if protocol.nodes < 2:
             raise ValueError(f"nodes={protocol.nodes}: must be at least 2 for a partition")
-        side, others = self._sides(protocol)
-        at = cast("float", self.moment_ms(protocol))
-        return [(at, partition_action(side, others)), (_add_time_span(at, self.lasting_ms), heal())]
+        cluster, at = Cluster(protocol, seed=0, record=False), self.moment_ms(protocol, config)
+        members = list(protocol.labels)
+        # Each choice holds the places of the leader's companions, counted from the leader.
+        choices: list[Sequence[int]] = [()]
+        if len(leaders) > 1:
+            places = range(1, sum(map(cluster.is_voter, members)))
+            count = min((self.leader_side or max(1, len(places) // 2)) - 1, len(places))
+            most, draw = max(1, _MAX_SPLITS // len(leaders)), random.Random(0)
+            choices = (
+                list(itertools.combinations(places, count))
+                if math.comb(len(places), count) <= most
+                else [sorted(places, key=lambda _: draw.random()) for _ in range(most)]
+            )
+        healing = [] if self.lasting_ms is None else [(self.lasting_ms, heal())]
+        turns = []
+        for choice, leader in itertools.product(choices, leaders):
+            place = members.index(leader)
+            others = members[place + 1 :] + members[:place]
+            order = [leader, *sorted(others, key=lambda node: not cluster.is_voter(node))]
+            order = list(dict.fromkeys([leader, *(order[k] for k in choice), *order]))
+            split = partition_action(*self._sides(cluster, order))
+            turns.append([(at, split), *healing])
+        return turns
 
-    def _sides(self, protocol: Any) -> tuple[list[Label], list[Label]]:
-        """Returns the nodes on the leader's side, and those on the other side."""
-        cluster = Cluster(protocol, seed=0, record=False)
-        leader, members = self.initial_leader(protocol), list(protocol.labels)
-        place = members.index(leader)
-        order = members[place:] + members[:place]
-        order.sort(key=lambda node: node != leader and not cluster.is_voter(node))
-        actors = cluster.labels[len(members) :]
+    def _sides(self, cluster: Cluster, order: list[Any]) -> tuple[list[Label], list[Label]]:
+        """Splits the members, which ``order`` lists from the leader on, and adds the services."""
+        leader = order[0]
+        actors = cluster.labels[len(order) :]
         services = [node for node in actors if cluster.actor_kind(node) != "resource"]
 
         def is_too_large(size: int) -> bool:
@@ -462,17 +575,17 @@ class Partition(WithLeader):
             return cluster._forms_quorum(order[:size]) or not cluster._forms_quorum(rest)
 
         if self.leader_side is not None:
-            size = whole_number("leader_side", self.leader_side, 1, len(members) - 1)
+            size = whole_number("leader_side", self.leader_side, 1, len(order) - 1)
         elif cluster.quorum_kind == "service":
             # No set of members is a quorum without the services, so any size would do.
-            size = max(1, (len(members) - 1) // 2)
+            size = max(1, (len(order) - 1) // 2)
         elif cluster._forms_quorum([leader]):
             raise ValueError(
                 f"leader={leader!r}: is a quorum by itself, so no partition puts it in a minority; "
                 "choose another leader, or give leader_side"
             )
         else:
-            sizes = range(2, sum(map(cluster.is_voter, members)))
+            sizes = range(2, sum(map(cluster.is_voter, order)))
             size = 1 + bisect.bisect_left(sizes, True, key=is_too_large)
         return sorted(order[:size]), sorted(order[size:]) + services
 
@@ -490,43 +603,50 @@ class RollingRestart(Experiment):
     restart.
 
     Attributes:
-        start_ms: The time of the first shutdown.
+        start_ms: The time of the first shutdown. A range is sampled uniformly. The default is a
+            random phase of the protocol's timers, after one second.
         down_ms: How long each node is down.
         every_ms: The time between shutdowns. Must be above ``down_ms``.
-        leader: The initial leader, or None for none. The default is the first node that may lead.
+        leader: The initial leader, or None for none. "any" is as for `leader_crash`.
         leader_goes: Whether the initial leader restarts "first" or "last". The others go in
             ascending order.
     """
 
     kind: ClassVar[str] = "rolling_restart"
+    _times_are_relative: ClassVar[bool] = True
 
-    start_ms: float | tuple[float, float] = 1_000.0
+    start_ms: float | tuple[float, float] | None = None
     down_ms: float = 500.0
     every_ms: float = 2_000.0
-    leader: Label | None = FIRST
+    leader: Label | None = ANY
     leader_goes: str = "last"
 
     def _check(self) -> None:
-        object.__setattr__(self, "start_ms", _read_time_span("start_ms", self.start_ms))
-        if isinstance(self.start_ms, tuple):
-            raise ValueError(f"start_ms={self.start_ms!r}: must be a number here, not a range")
+        if self.start_ms is not None:
+            object.__setattr__(self, "start_ms", _read_time_span("start_ms", self.start_ms))
         milliseconds("down_ms", self.down_ms)
         if milliseconds("every_ms", self.every_ms) <= self.down_ms:
             raise ValueError(f"every_ms={self.every_ms!r}: must be above down_ms={self.down_ms!r}")
         if self.leader_goes not in ("first", "last"):
             raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
-        """Returns timed actions that crash and restart each node in turn."""
-        leader = self.initial_leader(protocol)
-        order = [node for node in protocol.labels if node != leader]
-        if leader is not None:
-            order.insert(0 if self.leader_goes == "first" else len(order), leader)
-        found: list[TimedAction] = []
-        for k, node in enumerate(order):
-            at = cast("float", self.start_ms) + k * self.every_ms
-            found += [(at, crash(node)), (at + self.down_ms, restart(node))]
-        return found
+    def _turns(
+        self, protocol: Any, leaders: Sequence[Label | None], config: Mapping[str, Any]
+    ) -> list[list[TimedAction]]:
+        start = self.start_ms
+        if start is None:
+            start = LeaderCrash(warm_up_ms=1000).moment_ms(protocol, config)
+        turns = []
+        for leader in leaders:
+            order = [node for node in protocol.labels if node != leader]
+            if leader is not None:
+                order.insert(0 if self.leader_goes == "first" else len(order), leader)
+            found: list[TimedAction] = []
+            for k, node in enumerate(order):
+                at = k * self.every_ms
+                found += [(at if k else start, crash(node)), (at + self.down_ms, restart(node))]
+            turns.append(found)
+        return turns
 
     def measured(self) -> tuple[int, bool]:
         """Starts the measurement when the first node is shut down."""
@@ -572,7 +692,7 @@ class Watch(Experiment):
         milliseconds("warm_up_ms", self.warm_up_ms)
         real_number("observe_ms", self.observe_ms, above=0, unit="milliseconds")
 
-    def engine_form(self, protocol: Any) -> dict[str, Any]:
+    def engine_form(self, protocol: Any, config: Mapping[str, Any]) -> dict[str, Any]:
         """Converts this experiment to the dict that the engine needs to run it on ``protocol``."""
         if not hasattr(protocol, "engine_name"):
             raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's protocols")
@@ -705,7 +825,7 @@ class Schedule(_FunctionExperiment):
             whole_number("measure_from", self.measure_from, 0, len(found) - 1)
         return found
 
-    def moments(self, protocol: Any) -> list[TimedAction]:
+    def _moments(self, protocol: Any, config: Mapping[str, Any]) -> list[TimedAction]:
         """Returns the user's timed actions."""
         return self._read_actions()
 
@@ -745,11 +865,13 @@ class Custom(_FunctionExperiment):
         passed = {name: value for name, value in changes.items() if name not in names}
         return dataclasses.replace(self, **own, given={**self.given, **passed})
 
-    def engine_form(self, protocol: Any) -> dict[str, Any]:
+    def engine_form(self, protocol: Any, config: Mapping[str, Any]) -> dict[str, Any]:
         """Returns the function's name and parameters, which identify the experiment in a sweep."""
         module = getattr(self.function, "__module__", type(self.function).__module__)
         name = f"{module}.{function_name(self.function)}"
-        return {"function": name, "parameters": dict(self.given)}
+        leaders = self.initial_leaders(protocol, config)
+        form = {"function": name, "parameters": dict(self.given)}
+        return form | ({"leaders": leaders} if len(leaders) > 1 else {})
 
 
 # --- the names that users call --------------------------------------------------------------------
@@ -780,9 +902,9 @@ def schedule(
             ((900, 1100), el.actions.heal())]``. Each range is sampled uniformly and independently.
             You can also pass a function that returns such a list, and sweep its parameters.
         measure_from: The index of the action to measure from. The default is the trial's start.
-        leader: The initial leader, "first" for the first node that may lead, or None for none.
-        lost_leader_only: Measure a trial only if the action at ``measure_from`` leaves the cluster
-            without a leader.
+            The stages of a failover, such as ``agreed_ms``, always count from the leader's loss.
+        leader: The initial leader, "first" or "any" as for `leader_crash`, or None for none.
+        lost_leader_only: Measure a trial only if the action at ``measure_from`` begins a failover.
         until: What ends a trial; see `Experiment`.
         horizon_ms: A trial's time limit, counted from the start of measuring.
         parameters: Keyword arguments for the function.
@@ -820,7 +942,7 @@ def custom(
             happen. It must take its random numbers from ``cluster.random``, so that the seed and
             the trial number determine the result. With ``"censored": True`` in the dict, the
             trial's numbers are only lower bounds, and with ``"measured": False`` it is left out.
-        leader: The initial leader, "first" for the first node that may lead, or None for none.
+        leader: The initial leader, "first" or "any" as for `leader_crash`, or None for none.
         parameters: Keyword arguments for the function. They can be swept.
 
     Raises:
@@ -848,9 +970,8 @@ def default_experiment(protocol: Any) -> Experiment:
         return crash.replaced(warm_up_ms=5 * protocol.options["election_timeout_ms"][1])
     if in_engine and not protocol.library:
         return crash
-    leader = crash.initial_leader(protocol)
+    leader = next(_possible_leaders(protocol, {}))
     warm = Cluster(protocol, initial_leader=leader, seed=0, record=False)
-    warm.run(0, max_events=100_000)
     if warm.leader == leader and warm.agreed:
         return crash
     cold = Cluster(protocol, seed=0, record=False)

@@ -109,9 +109,8 @@ bool TrialRunner::run_until(Simulation& simulation, Instant until, const Stop& s
 bool TrialRunner::apply_actions(std::uint64_t trial) {
     const Experiment& experiment = *experiment_;
     experiment.draw_times(seed_, trial, due_);
-    std::size_t turn = 0;
     if (!experiment.leader_ids.empty()) {
-        turn = static_cast<std::size_t>(trial % experiment.leader_ids.size());
+        const auto turn = static_cast<std::size_t>(trial % experiment.leader_ids.size());
         simulation_.set_initial_leader(baseline_.incumbent = experiment.leader_ids[turn]);
     }
     if (due_.empty()) {
@@ -128,7 +127,7 @@ bool TrialRunner::apply_actions(std::uint64_t trial) {
         }
         simulation_.wait_until(at);
         const std::vector<Action>& actions = experiment.moments[k].actions;
-        const Action& action = actions[actions.size() == 1 ? 0 : turn];
+        const Action& action = actions[static_cast<std::size_t>(trial % actions.size())];
         const bool starts_measuring = static_cast<std::int64_t>(k) == experiment.from;
         const bool is_fault = starts_measuring || (experiment.from < 0 && k == due_.front().second);
         if (starts_measuring) {

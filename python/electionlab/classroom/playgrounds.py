@@ -18,6 +18,7 @@ from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import name_of, page_of, write_page
 from electionlab.debugger.session import places_of
+from electionlab.experiments import heartbeat_interval_of, worst_link
 from electionlab.model.network import Network, Resource
 from electionlab.protocols.catalog import PROTOCOLS, Protocol, own_policy
 from electionlab.sweeps.points import Base, canonical, make_points
@@ -179,7 +180,8 @@ def _describe_protocol(
 
     The entries are its point of a sweep (``definition``), the first values of the controls
     (``initial``), what depends on the number of nodes (``sizes``) and on the timeout (``timeout``),
-    its ``bugs``, and the ``header`` of its trace files.
+    its ``bugs``, and the ``header`` of its trace files. The moment of the crash depends on the
+    heartbeat ``interval`` and the ``worst_link``.
     """
     definition = _sweep_point_definition(protocol, network)
     sizes = {protocol.nodes: (protocol, definition)}
@@ -197,6 +199,8 @@ def _describe_protocol(
         "title": name_of(trace) + ("" if cls else ", with a resource"),
         "python": cls and cls.__name__,
         "definition": definition,
+        "interval": heartbeat_interval_of(protocol, None, any_phase=True),
+        "worst_link": worst_link(link),
         "header": json.loads(next(trace.file_lines())),
         "initial": {
             "nodes": protocol.nodes,
@@ -208,6 +212,7 @@ def _describe_protocol(
         "sizes": {
             nodes: {
                 "leader": point["config"]["initial_leader"],
+                "leaders": point["experiment"].get("leaders"),
                 "positions": places_of(Cluster(variant, seed=0).trace, None),
             }
             for nodes, (variant, point) in sizes.items()
@@ -231,5 +236,8 @@ def _timeout_control(
     values = round_values(now)
     # The moment of the crash depends on the time between renewals, which may follow the timeout.
     points = variants(protocol, network, name, values)
-    experiments = {ms: point["experiment"] for ms, (_, point) in points.items()}
+    experiments = {
+        ms: [point["experiment"], heartbeat_interval_of(variant, None, any_phase=True)]
+        for ms, (variant, point) in points.items()
+    }
     return found | {"values": list(points), "experiments": experiments}

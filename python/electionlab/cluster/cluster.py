@@ -173,7 +173,7 @@ class Cluster(Interventions, _core.Cluster):
             ``{2: {"pre_vote": True}}``. `set_options` changes them later.
         write_mode: What a node does during a durable write. With "blocking" it handles no events.
             With "pipelined" it handles events but holds back its outgoing messages.
-        initial_leader: Start as if every node had just heard from this leader (a warm start). By
+        initial_leader: Start as a running cluster in which this node leads (a warm start). By
             default the cluster starts without a leader.
         actions: Actions to apply at the start, such as faults scheduled with `at`, `when` or
             `at_random`.
@@ -233,6 +233,12 @@ class Cluster(Interventions, _core.Cluster):
         for action in config["actions"]:
             for surprise in surprises(self, action, now=False):
                 warn_direct_caller(surprise)
+        self._start_warm(config)
+
+    def _start_warm(self, config: Mapping[str, Any]) -> None:
+        """Runs the events of time 0 if the cluster has an initial leader, so that it leads."""
+        if config.get("initial_leader") is not None:
+            self.run(0)
 
     def _start(
         self, protocol: Protocol | UserProtocol, config: dict[str, Any], record: bool

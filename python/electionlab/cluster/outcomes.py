@@ -253,21 +253,22 @@ class Nodes(Mapping[Any, Node]):
 @explained
 @dataclasses.dataclass(frozen=True)
 class Failover:
-    """The loss of a cluster's only acting leader, and the recovery from it.
+    """The loss of a cluster's leader, and the recovery from it.
 
     The durations have the same names as the columns of a sweep. They are None until their stage is
     reached. docs/reference/measures.md defines them.
 
     Attributes:
-        lost_ms: When the leader stopped acting, in ms since the start.
+        lost_ms: When the leader stopped acting or was cut off from its quorum, in ms since the start.
         leader: The leader that was lost.
-        by_fault: True if it crashed or was paused, and False if it stepped down.
-        successor: The next leader, or None if there is none yet.
+        by_fault: True if it crashed, was paused or was cut off, and False if it stepped down.
+        successor: The next leader, or None if there is none yet. It is the old leader if that
+            came back before anybody replaced it.
         detection_ms: The time from the loss until a node gave up on the leader.
-        election_ms: The time from the detection until a node acted as leader.
-        elected_ms: The time from the loss until a node acted as leader.
-        followed_ms: The time from the loss until a quorum followed one leader.
-        agreed_ms: The time from the loss until every live node followed one leader.
+        election_ms: The time from the detection until the successor led.
+        elected_ms: The time from the loss until the successor led.
+        followed_ms: The time from the loss until a quorum followed the successor.
+        agreed_ms: The time from the loss until every live member that reached it followed it.
     """
 
     lost_ms: float
@@ -290,7 +291,7 @@ class Failovers(list[Any]):
         except IndexError:
             raise IndexError(
                 f"failovers[{index}]: the run has {len(self)} so far. A failover begins when the "
-                "only acting leader crashes, pauses or steps down, but not when it is isolated"
+                "leader stops acting or can no longer reach a quorum"
             ) from None
 
 

@@ -51,7 +51,8 @@ def lower_bounds(
         experiment = {**experiment["watch"], "until": "elected", "from": 0}
     elif measure not in _AWAITED_STAGES["committed"]:
         return values, flagged
-    until, from_start = experiment.get("until"), experiment.get("from") == -1
+    until = experiment.get("until")
+    from_start = experiment.get("from") == -1 and not experiment.get("moments")
     if measure not in _AWAITED_STAGES.get(str(until), ()):
         return values, None
     if from_start and measure in _ONLY_IN_FAILOVERS:

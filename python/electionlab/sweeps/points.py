@@ -109,7 +109,11 @@ class Work:
         protocol = self.driven if protocol is None else protocol
         assert protocol is not None
         cluster = Cluster.__new__(Cluster)
-        cluster._start(protocol, {**self.config, "seed": seed, "trial": trial}, record)
+        config = {**self.config, "seed": seed, "trial": trial}
+        if leaders := self.experiment.get("leaders"):
+            config["initial_leader"] = leaders[trial % len(leaders)]
+        cluster._start(protocol, config, record)
+        cluster._start_warm(config)
         return cluster
 
 
@@ -407,12 +411,12 @@ def _point_setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
         machine=_with_fields("machine", own.machine or Machine(), under["machine"]),
         machines=own.machines,
         options=_node_options(own.options, under["options"]),
-        initial_leader=experiment.initial_leader(protocol),
         actions=_action_list(own.faults),
         seed=0,
         **under["config"],
     )
     del config["seed"]
+    config["initial_leader"] = experiment.initial_leaders(protocol, config)[0]
     if not isinstance(protocol.nodes_as_given, int):
         config["labels"] = protocol.nodes_as_given
     return _Setup(protocol, experiment, config, own.experiment is None)
@@ -428,7 +432,7 @@ def _point_work(setup: _Setup) -> Work:
         if isinstance(protocol, Protocol)
         else protocol._engine_options(),
         config=setup.config,
-        experiment=experiment.engine_form(protocol),
+        experiment=experiment.engine_form(protocol, setup.config),
         function=getattr(experiment, "function", None),
         parameters=dict(getattr(experiment, "given", {})) if experiment.in_python else {},
         driven=protocol if experiment.in_python else None,

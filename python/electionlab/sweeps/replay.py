@@ -16,42 +16,31 @@ from electionlab.sweeps.points import Point, Work
 NO_LIMIT = 2**63 - 1
 
 
-@dataclasses.dataclass(frozen=True)
-class StartedTrial:
-    """A trial at the start of its measurement, such as right after the leader's crash.
+def start_trial(point: Point, trial: int, *, measured: bool = True) -> Cluster:
+    """Runs a trial of a built-in experiment up to its last action.
 
-    Attributes:
-        cluster: The cluster, whose ``now`` is the trial's ``from_ms``.
-        measured: False if the experiment needs a lost leader, but none was lost. The trial then
-            ends here.
-        later: The experiment's remaining actions in order, as (time in ms, action).
-    """
-
-    cluster: Cluster
-    measured: bool
-    later: list[tuple[float, dict[str, Any]]]
-
-
-def start_trial(point: Point, trial: int, *, record: bool = True) -> StartedTrial:
-    """Runs a trial of a built-in experiment up to the start of its measurement.
-
-    The steps are those of the engine's ``TrialRunner::run_trial``.
+    The steps are those of the engine's ``TrialRunner::apply_actions``. A trial that is not
+    ``measured`` ends at the experiment's fault.
     """
     assert point.work is not None
     assert point.protocol is not None
-    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol, record=record)
+    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol, record=True)
     form = _with_moments(point.work.experiment, cluster)
-    due = _core.action_times(form, point.seed, trial)
-    actions = [(at_ms, form["moments"][index]["action"]) for at_ms, index in due]
-    if form["from"] < 0:
-        return StartedTrial(cluster, True, actions)
-    start = [index for _, index in due].index(form["from"])
-    _apply_actions(cluster, actions[:start])
-    cluster.run(actions[start][0], max_events=NO_LIMIT)
-    lost_before = len(cluster.failovers)
-    cluster.act(actions[start][1])
-    measured = not form["only_leaderless"] or len(cluster.failovers) > lost_before
-    return StartedTrial(cluster, measured, actions[start + 1 :])
+    for at_ms, index in _core.action_times(form, point.seed, trial):
+        action = form["moments"][index]["action"]
+        if isinstance(action, list):
+            action = action[trial % len(action)]
+        cluster.run(at_ms, max_events=NO_LIMIT)
+        targets = [action.get(name) for name in ("node", "sender", "receiver", "groups")]
+        if cluster.leader is not None or not _names_leader(targets):
+            cluster.act(action)
+        if not measured and form["from"] in (index, -1):
+            break
+    return cluster
+
+
+def _names_leader(nodes: Any) -> bool:
+    return any(map(_names_leader, nodes)) if isinstance(nodes, (list, tuple)) else nodes == "leader"
 
 
 def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
@@ -68,23 +57,15 @@ def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
         cluster = work.cluster(point.seed, trial, record=True)
         return cluster, run_custom_trial(work, cluster)
     row = {name: column[0] for name, column in work.run(point.seed, trial, 1).items()}
-    started = start_trial(point, trial)
-    cluster = started.cluster
-    if started.measured:
-        form = _with_moments(work.experiment, cluster)
-        end_ms = cluster.now + form["horizon_ms"]
-        _apply_actions(cluster, started.later)
-        # The engine's own run has told at which event the trial's goal is reached.
-        reached = form["until"] != "horizon" and not row["censored"]
-        events = int(row["event_count"]) - cluster.event_count if reached else NO_LIMIT
-        cluster.run(max(end_ms, cluster.now), max_events=events)
+    cluster = start_trial(point, trial, measured=bool(row["measured"]))
+    if "watch" in work.experiment:
+        cluster.run(cluster.now + work.experiment["watch"]["horizon_ms"], max_events=NO_LIMIT)
+    elif row["measured"]:
+        # The engine's own run has told at which event and at what time the trial ends.
+        cluster.run(max_events=int(row["event_count"]) - cluster.event_count)
+        if row["censored"] or work.experiment["until"] == "horizon":
+            cluster.run(max(float(row["from_ms"] + row["elapsed_ms"]), cluster.now))
     return cluster, row
-
-
-def _apply_actions(cluster: Cluster, actions: Sequence[tuple[float, dict[str, Any]]]) -> None:
-    for at_ms, action in actions:
-        cluster.run(at_ms, max_events=NO_LIMIT)
-        cluster.act(action)
 
 
 def _with_moments(form: dict[str, Any], cluster: Cluster) -> dict[str, Any]:
@@ -94,13 +75,7 @@ def _with_moments(form: dict[str, Any], cluster: Cluster) -> dict[str, Any]:
     watch = form["watch"]
     window = [watch["warm_up_ms"] + watch["observe_ms"] + ms for ms in watch["crash_after_ms"]]
     crash = {"action": "crash", "node": cluster.labels[watch["watched"] - 1]}
-    return {
-        "moments": [{"at_ms": window, "action": crash}],
-        "from": 0,
-        "until": "horizon",
-        "horizon_ms": watch["horizon_ms"],
-        "only_leaderless": False,
-    }
+    return {"moments": [{"at_ms": window, "action": crash}], "from": 0}
 
 
 def _from_definition(point: Point) -> Point:
@@ -128,4 +103,4 @@ def _from_definition(point: Point) -> Point:
     return dataclasses.replace(point, work=work, protocol=protocol)
 
 
-__all__: Sequence[str] = ["StartedTrial", "replay_trial", "start_trial"]
+__all__: Sequence[str] = ["replay_trial", "start_trial"]

@@ -28,7 +28,7 @@ from electionlab._util.validation import (
 )
 from electionlab.cluster.cluster import Cluster
 from electionlab.delays import DELAY_KINDS, Delay
-from electionlab.experiments import ColdStart, Experiment, default_experiment
+from electionlab.experiments import ColdStart, Experiment, Partition, default_experiment
 from electionlab.model.network import Machine, Network
 from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
@@ -98,7 +98,7 @@ class Tail(Estimate):
         return [self._replay(trial, seeds) for trial, seeds in self._lineages]
 
     def _replay(self, trial: int, seeds: Sequence[int]) -> Cluster:
-        cluster = start_trial(self._point, trial).cluster
+        cluster = start_trial(self._point, trial)
         from_ms = cluster.now
         for level_ms, seed in zip(self.curve, [*seeds, None], strict=True):
             cluster.run(from_ms + level_ms, max_events=NO_LIMIT)
@@ -212,6 +212,13 @@ def tail(
     most = whole_number("max_repetitions", max_repetitions, _MIN_REPETITIONS, 10**6)
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     threads = system.usable_threads(whole_number("threads", threads, 0, 1024))
+    if isinstance(experiment, Partition) and experiment.lasting_ms is not None:
+        if np.min(experiment.lasting_ms) < above_ms:
+            raise ValueError(
+                f"lasting_ms={experiment.lasting_ms!r}: must be None or at least "
+                f"above_ms={above_ms:g}, because tail cannot heal a partition"
+            )
+        experiment = experiment.replaced(lasting_ms=None)
     experiment = _check_experiment(protocol, experiment)
     ending = experiment.replaced(until=_UNTIL_BY_MEASURE[measure], horizon_ms=above_ms)
     (point,) = make_points(
@@ -274,7 +281,7 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
         return found
     if not isinstance(given, Experiment):
         raise ValueError(f"experiment={given!r}: must be such as el.experiments.leader_crash()")
-    form = {} if given.in_python else given.engine_form(protocol)
+    form = {} if given.in_python else given.engine_form(protocol, {})
     if "moments" not in form:
         raise ValueError(
             f"experiment={given!r}: must be a fault that the engine applies, such as leader_crash, "
@@ -282,7 +289,8 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
         )
     times = [np.atleast_1d(moment["at_ms"]) for moment in form["moments"]]
     start = (times[form["from"]].min(), form["from"]) if form["from"] >= 0 else (0, -1)
-    if any((at.max(), k) > start for k, at in enumerate(times) if k != form["from"]):
+    is_relative = any("after" in moment for moment in form["moments"])
+    if is_relative or any((at.max(), k) > start for k, at in enumerate(times) if k != form["from"]):
         raise ValueError(
             f"experiment={given!r}: must start measuring at its last action; pass later actions "
             "as faults=[el.actions.at(...)]"

@@ -140,8 +140,25 @@ class Playground {
         if (String(delay) !== String(initial.delay)) network.one_way_delay_ms = delay;
         // Dividing by 100 would give a neighbour of some decimal fractions.
         if (loss !== initial.loss) set(network, "loss_probability", Number(`${loss}e-2`), !loss);
-        return { ...base, nodes, options, experiment: timeout?.experiments[ms] ?? base.experiment,
+        return { ...base, nodes, options, experiment: this.experiment(),
             config: { ...base.config, network, initial_leader: sizes[nodes].leader } };
+    }
+
+    // On slow or lossy links the crash comes later, as in `moment_ms` of experiments.py.
+    experiment() {
+        const { nodes, timeout: ms, delay, loss } = this.settings, { protocol } = this;
+        const { initial, worst_link: [slowest, lossiest] } = protocol;
+        const [{ leaders: _, ...experiment }, interval] = protocol.timeout?.experiments[ms]
+            ?? [protocol.definition.experiment, protocol.interval];
+        const waits = (delayMs, share) => Math.floor(delayMs / interval) + (share > 0.03);
+        const more = waits(String(delay) === String(initial.delay) ? slowest : delay[1],
+            loss === initial.loss ? lossiest : Number(`${loss}e-2`)) - waits(slowest, lossiest);
+        const moments = experiment.moments.map(({ at_ms: [from, to], action }) => {
+            const start = (Math.round(from / interval) + more) * interval;
+            return { at_ms: [start, start + interval * Math.round((to - from) / interval)], action };
+        });
+        const { leaders } = protocol.sizes[nodes];
+        return { ...experiment, moments, ...leaders && { leaders } };
     }
 
     buildControls() {
@@ -210,7 +227,9 @@ class Playground {
             : row.censored[0] ? `unfinished after ${duration(horizon)}`
                 : `${fault ? "a downtime of" : "a leader after"} ${duration(row.agreed_ms[0])}`;
         const title = `Trial ${trial}: ${outcome}${row.violated[0] ? ", and a broken rule" : ""}`;
-        return this.sourceOf(title, { seed, trial }, (engine) => {
+        const { leaders = [config.initial_leader] } = definition.experiment;
+        const start = { seed, trial, initial_leader: leaders[trial % leaders.length] };
+        return this.sourceOf(title, start, (engine) => {
             if (!fault) return;
             engine.ask({ do: "advance", to_ms: row.from_ms[0] });
             engine.ask({ do: "act", actions: [fault.action] });

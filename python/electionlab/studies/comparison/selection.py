@@ -96,7 +96,7 @@ def trial(
     led = [0] * protocol.nodes
     for failover in metrics["failovers"]:
         led[cluster.labels.index(failover["leader"])] += 1
-    elapsed_ms = metrics["elapsed_ms"]
+    elapsed_ms, unconnected_ms = metrics["elapsed_ms"], metrics["no_connected_leader_ms"]
     return {
         "two_share": metrics["split_brain_ms"] / elapsed_ms,
         "splits": splits,
@@ -105,7 +105,7 @@ def trial(
         "recovered_ms_censored": not found,
         "agreed_share": 1 - metrics["no_agreed_leader_ms"] / elapsed_ms,
         "led_share": 1 - metrics["no_leader_ms"] / elapsed_ms,
-        "connected_share": 1 - metrics["no_connected_leader_ms"] / elapsed_ms,
+        "connected_share": math.nan if unconnected_ms is None else 1 - unconnected_ms / elapsed_ms,
         "changes": metrics["leader_changes"],
         "unexplained": metrics["unexplained_changes"],
         "false_elections": metrics["false_elections"],
@@ -136,6 +136,8 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
     in_one_epoch = estimate(found["one_epoch"] > 0, "share") if epochs else NOT_APPLICABLE
+    connected = found["connected_share"]
+    with_quorum = NOT_APPLICABLE if any(map(math.isnan, connected)) else bounded_mean(connected, 1)
     return {
         ("uniqueness", "runs_with_two_leaders_at_once"): estimate(both, "share"),
         ("uniqueness", "two_leaders_at_once_per_h"): rate(found["splits"], hours),
@@ -147,7 +149,7 @@ def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[st
         ("liveness", "recovery_ms"): estimate_column(found, "recovered_ms", 0.5),
         ("fault tolerance", "failures_survived_per_h"): rate(found["survived"], hours),
         ("fault tolerance", "time_led"): bounded_mean(found["led_share"], 1),
-        ("fault tolerance", "time_led_with_a_quorum"): bounded_mean(found["connected_share"], 1),
+        ("fault tolerance", "time_led_with_a_quorum"): with_quorum,
         ("agreement", "time_in_agreement"): bounded_mean(found["agreed_share"], 1),
         ("stability", "unexplained_changes_per_h"): rate(found["unexplained"], hours),
         ("stability", "leader_changes_per_h"): rate(found["changes"], hours),

@@ -276,7 +276,7 @@ def run(
         ],
         # In the Raft authors' experiment, all servers received a heartbeat at the same instant
         # before the leader crashed. after_heartbeats=0 reproduces that synchronised start.
-        experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
+        experiment=leader_crash(after_heartbeats=0, leader=1, horizon_ms=horizon_ms),
         network=Network(one_way_delay_ms=model.one_way_delay_ms),
         machine=Machine(
             write_delay_ms=model.write_delay_ms,
