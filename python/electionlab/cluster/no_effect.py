@@ -39,7 +39,7 @@ def why_no_effect(cluster: Cluster, action: Mapping[str, Any], event: Event) -> 
     if kind in ("crash", "restart", "pause", "resume", "command"):
         role = cluster.view(event.node)[0]
         if role == "down" and event.node in not_started(cluster):
-            return f"node {event.node} has not started yet; run the cluster first"
+            return f"node {event.node} has not started yet; call settle() or run_for() first"
         state = {
             "down": "is down; restart() brings it back",
             "paused": "is paused; resume() lets it go on",

@@ -220,7 +220,7 @@ def test_a_removed_member_does_not_complete_a_quorum(resource: Any) -> None:
     cluster.restart("b")
     why = reason(cluster)
     assert why.startswith("no leader is possible")
-    assert "['a', 'c']" in why
+    assert '["a", "c"]' in why
     assert "node b has an outdated configuration" in why
 
 
