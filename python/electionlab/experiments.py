@@ -805,7 +805,7 @@ def schedule(
 
 @explained
 def custom(
-    function: Callable[..., Mapping[str, float]],
+    function: Callable[..., Mapping[str, Any]],
     *,
     leader: Label | None = None,
     **parameters: Any,
@@ -820,6 +820,7 @@ def custom(
             happen. It must take its random numbers from ``cluster.random``, so that the seed and
             the trial number determine the result. With ``"censored": True`` in the dict, the
             trial's numbers are only lower bounds, and with ``"measured": False`` it is left out.
+            The keys "old_leader" and "leader" take a node's label or None, in place of a number.
         leader: The initial leader, "first" for the first node that may lead, or None for none.
         parameters: Keyword arguments for the function. They can be swept.
 

@@ -242,8 +242,13 @@ class _PlotOptions:
     """The options that say how to plot the results."""
 
     measure: Annotated[
-        str, typer.Option("--measure", "-m", help="The measure to plot, such as split_votes.")
-    ] = "agreed_ms"
+        str | None,
+        typer.Option(
+            "--measure",
+            "-m",
+            help="The measure to plot, such as split_votes. The default suits the experiment.",
+        ),
+    ] = None
     x: Annotated[
         str, typer.Option("--x", metavar="NAME", help="Swept parameter for the x axis.")
     ] = ""
@@ -365,6 +370,10 @@ def sweep_command(
     else:
         overrides = {"trials": trials, "seed": seed}
         result = _run_sweep(file, out, overrides, resume=resume, threads=threads, quiet=quiet)
+    if violations := result._violation_warning(
+        f"el.sweeps.Sweep.read_parquet({str(out or file)!r})"
+    ):
+        typer.echo(f"Warning: {violations}", err=True)
     if plot is not None:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always", UsageWarning)
@@ -373,6 +382,9 @@ def sweep_command(
             typer.echo(f"Warning: {warning.message}", err=True)
     if as_json:
         points = result.to_frame("all").to_dict("records")
+        for row, point in zip(points, result.points, strict=True):
+            if leaders := point.definition.get("experiment", {}).get("leaders"):
+                row["initial_leaders"] = leaders
         print_json({"seed": result.seed, "version": result.version, "points": points})
     elif not quiet:
         print_lines(table_of(result))
@@ -423,31 +435,28 @@ def _run_sweep(
 def table_of(result: Sweep) -> str:
     """Formats a sweep's result as a text table with one row per combination of parameter values.
 
-    Each row has the median of the main measure and the share of trials that hit the time limit
-    (censored), both with confidence intervals.
+    Each row has the statistics of `Sweep.to_frame` and the share of trials that hit the time limit
+    (censored), all with confidence intervals.
     """
-    times = [name for name in ("agreed_ms", "elected_ms") if name in result.measures]
-    others = [n for n in result.measures if n not in ("measured", "censored", "violated")]
-    wanted = times[:1] or others[:1]
-    head = [*result.parameters, "trials", *(f"median {name}" for name in wanted), "censored"]
-    rows = [head]
-    swept = result._swept_frame()
-    found = {}
-    for k, total in enumerate(result.trials):
-        measured = result.column("measured", point=k).sum()
-        count = f"{total:,}" if measured == total else f"{measured:,} of {total:,}"
-        cells = [str(swept[name].iloc[k]) for name in result.parameters]
-        for name in wanted:
-            figure = found[k] = result.estimate(name, "median", point=k)
-            bound = "> " if figure.at_least else ""
-            cells.append(f"{bound}{figure.value:.5g} [{figure.low:.5g}, {figure.high:.5g}]")
-        share = result.estimate("censored", "share", point=k)
-        censored = f"{share.value:.3g} [{share.low:.2g}, {share.high:.2g}]"
-        rows.append(
-            [*cells[: len(result.parameters)], count, *cells[len(result.parameters) :], censored]
-        )
-    width = [max(len(row[column]) for row in rows) for column in range(len(head))]
-    lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, width, strict=True)) for row in rows]
-    if wanted and (warning := result._summarise_warnings(wanted[0], found)):
-        lines.append(f"Warning: {warning}")
-    return "\n".join(line.rstrip() for line in lines)
+    numbers = range(len(result))
+    columns = [[str(name), *map(str, cells)] for name, cells in result._swept_frame().items()]
+    counts = [
+        f"{total - unmeasured:,} of {total:,}" if unmeasured else f"{total:,}"
+        for total, unmeasured in zip(result.trials, result.unmeasured, strict=True)
+    ]
+    columns.append(["trials", *counts])
+    if any(result.violated):
+        columns.append(["violated", *(f"{count:,}" for count in result.violated)])
+    notes = [f"The {rotation}."] if (rotation := result._rotation_text()) else []
+    for name in result._default_measures():
+        statistic = "median" if name.endswith("_ms") else "mean"
+        found = [result._estimate(name, statistic, k) for k in numbers]
+        figures = [f"{f.sign}{f.value:.5g} [{f.low:.5g}, {f.high:.5g}]" for f in found]
+        columns.append([f"{statistic} {name}", *figures])
+        if warning := result._summarise_warnings(name, dict(enumerate(found))):
+            notes.append(f"Warning: {warning}")
+    shares = [result.estimate("censored", "share", point=k) for k in numbers]
+    columns.append(["censored", *(f"{f.value:.3g} [{f.low:.2g}, {f.high:.2g}]" for f in shares)])
+    widths = [max(map(len, column)) for column in columns]
+    lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in zip(*columns, strict=True)]
+    return "\n".join([*lines, *notes])

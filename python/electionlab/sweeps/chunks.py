@@ -23,6 +23,7 @@ from electionlab._util.validation import no_such
 from electionlab.cluster.cluster import Cluster
 from electionlab.experiments import function_name
 from electionlab.protocols.catalog import loaded_class
+from electionlab.sweeps.leader_columns import LEADER_COLUMNS, to_id
 from electionlab.sweeps.points import Point, Work
 
 Columns = dict[str, npt.NDArray[Any]]
@@ -57,10 +58,16 @@ def run_custom_trial(work: Work, given: Cluster | int) -> dict[str, Any]:
         )
     row: dict[str, Any] = {}
     for name, value in found.items():
+        if name in LEADER_COLUMNS and work.driven is not None:
+            row[name] = to_id(f"custom: {name}", value, work.driven.labels)
+            continue
         try:
             row[name] = math.nan if value is None else float(value)
         except (TypeError, ValueError):
-            raise ValueError(f"custom: {name}={value!r}: must be a number or None") from None
+            raise ValueError(
+                f"custom: {name}={value!r}: must be a number or None; only old_leader and leader "
+                "may be labels"
+            ) from None
     flags = {name: row.pop(name, name == "measured") for name in FLAGS}
     for name, value in flags.items():
         if value not in (0, 1):
@@ -90,8 +97,11 @@ def _run_custom(
         if keep_going is not None and not keep_going(len(rows)):
             break
     return {
-        name: np.array([row[name] for row in rows], "uint8" if name in FLAGS else "float64")
-        for name in rows[0]
+        name: np.array(
+            [row[name] for row in rows],
+            "uint8" if name in FLAGS else "int64" if isinstance(value, int) else "float64",
+        )
+        for name, value in rows[0].items()
     }
 
 

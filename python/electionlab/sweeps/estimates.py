@@ -74,6 +74,8 @@ class Estimate:
             is inf, unless the finished trials limit the statistic, as they limit a share.
         warning: None, or a sentence that says why the estimate needs care.
         at_most: Whether ``value`` is only an upper bound. This happens only for a difference.
+        violated: How many trials of the sweep's point violated an invariant. It is None if the
+            estimate does not come from a `Sweep`.
     """
 
     value: float
@@ -84,6 +86,7 @@ class Estimate:
     at_least: bool = False
     warning: str | None = None
     at_most: bool = False
+    violated: int | None = None
 
     @property
     def relative_half_width(self) -> float:
@@ -107,8 +110,9 @@ class Estimate:
 
     def __repr__(self) -> str:
         censored = f", {self.censored} censored" if self.censored else ""
+        violated = f", {self.violated} violated an invariant" if self.violated else ""
         ends = f"[{self.low:.6g}, {self.high:.6g}]"
-        return f"{self.sign}{self.value:.6g} {ends} ({self.trials} trials{censored})"
+        return f"{self.sign}{self.value:.6g} {ends} ({self.trials} trials{censored}{violated})"
 
 
 def level_of(statistic: Any) -> float | None:
@@ -240,7 +244,10 @@ def _mean(values: Array, censored: Array | None) -> Estimate:
     if censored is not None:
         return _censored_estimate(value, low, math.inf, censored, at_least=True)
     warning = None
-    if values.min() == values.max():
+    # Many algorithms always send the same number of messages, and that number gives the interval a
+    # scale. A count of 0 gives none, because events that were never seen may come in bursts.
+    is_seen_count = values.dtype.kind != "f" and value > 0 and values.size > 1
+    if values.min() == values.max() and not is_seen_count:
         warning = without_spread(value, values.size)
         if math.isfinite(high):
             warning += f", and the interval assumes that they differ by {abs(value) or 1:g} at most"

@@ -31,6 +31,7 @@ from electionlab.plot.sizes import Size
 from electionlab.sweeps import plot_text as text
 from electionlab.sweeps.estimates import Estimate, Statistic
 from electionlab.sweeps.formulas import FORMULAS, Setting
+from electionlab.sweeps.leader_columns import refuse_labels
 
 if TYPE_CHECKING:
     from electionlab.sweeps.result import Sweep
@@ -45,11 +46,19 @@ _MAX_RULED = 25
 _CLOSED_FORM = (0, (4, 2))
 _UNMEASURED_NOTE = "some trials not measured"
 _WHITE = "#FFFFFF"
+_VIOLATED: dict[str, Any] = {
+    "marker": "s",
+    "ms": 11,
+    "mfc": "none",
+    "mec": style.VERMILLION,
+    "mew": 1.4,
+}
 
 Formula = str | Callable[[Mapping[str, Any]], float]
 
 
 def _check_measure(result: Sweep, measure: str) -> None:
+    refuse_labels(measure)
     if measure not in result.measures:
         raise no_such("measure", measure, result.measures)
     if not any(result.trials):
@@ -105,6 +114,8 @@ def _point_sample(result: Sweep, measure: str, point: int, name: str) -> Sample:
         lines.append(f"{np.count_nonzero(censored):,} {within}")
     if unmeasured := result.trials[point] - values.size:
         lines.append(f"{unmeasured:,} not measured")
+    if violated := result.violated[point]:
+        lines.append(f"{violated:,} violated an invariant")
     label = charts.wrap_label(name) or counted(result.trials[point], "trial")
     label += "".join(f"\n({line})" for line in lines)
     return Sample.of(values, label, bound)
@@ -213,6 +224,8 @@ def _headline(what: str, unit: str, found: Sequence[Estimate]) -> str:
             remarks.append("all intervals overlap")
     if 0 < (empty := len(found) - len(known) - len(bounds)) < len(found):
         remarks.append(f"no data for {counted(empty, 'point')}")
+    if violated := sum(bool(one.violated) for one in found):
+        remarks.append(f"{counted(violated, 'point')} violated an invariant")
     separator = " " if bounds else "\n"
     return f"{title}{separator}({'; '.join(remarks)})" if remarks else title
 
@@ -223,7 +236,11 @@ def _clear_minimum(curve: Sequence[Estimate]) -> int | None:
     The lowest of many estimates is often the lowest by chance, and a minimum at an end of the curve
     may lie outside the swept values. Both give None.
     """
-    if len(curve) < 3 or not all(map(_is_known, curve)) or any(one.warning for one in curve):
+    if (
+        len(curve) < 3
+        or not all(map(_is_known, curve))
+        or any(one.warning or one.violated for one in curve)
+    ):
         return None
     best = min(range(len(curve)), key=lambda k: curve[k].value)
     is_clear = all(curve[best].high < one.low for k, one in enumerate(curve) if k != best)
@@ -426,12 +443,12 @@ def _draw_curve(ax: Axes, at: Any, found: Sequence[Estimate], look: Mapping[str,
 def _draw_marks(
     ax: Axes, x: float, one: Estimate, look: Mapping[str, Any], aside: float, label: str
 ) -> None:
-    """Marks an estimate that is missing, a lower bound, open or doubtful.
+    """Marks an estimate that is missing, a lower bound, open, doubtful or from unsafe trials.
 
     Lower bounds are often all at the horizon, so each is moved ``aside`` by some points.
     """
     figure, colour = ax.get_figure(root=True), look["color"]
-    edge = ax.get_xaxis_transform()
+    edge, moved = ax.get_xaxis_transform(), ax.transData
     if math.isnan(one.value):
         moved = offset_copy(edge, figure, x=aside, units="points")
         ax.plot(x, 0.97, "x", color=colour, transform=moved, scaley=False, gid="no-data")
@@ -462,6 +479,9 @@ def _draw_marks(
             )
     if _is_doubtful(one):
         ax.plot(x, one.value, markerfacecolor=_WHITE, zorder=3, gid="doubtful", **look)
+    if one.violated:
+        y = 0.97 if math.isnan(one.value) else one.value
+        ax.plot(x, y, transform=moved, scaley=False, zorder=3, gid="violated", **_VIOLATED)
 
 
 def _mark_entries(found: Sequence[Estimate]) -> list[tuple[Artist, str]]:
@@ -471,6 +491,7 @@ def _mark_entries(found: Sequence[Estimate]) -> list[tuple[Artist, str]]:
         (sum(map(_is_open, found)), "open interval", {"linestyle": ":", "marker": "4"}),
         (sum(map(_is_doubtful, found)), _describe_doubts(found), {"marker": "o", "mfc": _WHITE}),
         (sum(math.isnan(one.value) for one in found), "no data", {"marker": "x"}),
+        (sum(bool(one.violated) for one in found), "violated an invariant", _VIOLATED),
     ]
     entries: list[tuple[Artist, str]] = []
     if any(map(_is_known, found)):
@@ -667,6 +688,12 @@ def _mark_cells(ax: Axes, image: AxesImage, cells: Cells) -> list[str]:
                 gid=gid,
             )
             notes.append(f"{note} ({counted(len(marked), 'cell')})")
+    if unsafe := [where for where, one in cells.items() if one.violated]:
+        y, x = np.array(unsafe).T
+        look = {**_VIOLATED, "ms": 1.6 * across, "mfc": _VIOLATED["mec"], "mec": _WHITE, "mew": 0.8}
+        x, y = x - 0.5 + 1.4 * across / width, y + 0.5 - 1.4 * across / height
+        ax.plot(x, y, linestyle="", scalex=False, scaley=False, gid="violated", **look)
+        notes.append(f"red square: violated an invariant ({counted(len(unsafe), 'cell')})")
     return notes
 
 

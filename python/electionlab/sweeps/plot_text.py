@@ -7,6 +7,7 @@ import math
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.text import counted
 from electionlab.delays import Delay
 from electionlab.model.network import Link, Machine
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
@@ -17,7 +18,8 @@ if TYPE_CHECKING:
     from electionlab.sweeps.result import Sweep
 
 _QUANTITIES = {"elected": "time to elect a leader", "agreed": "time to agreement",
-               "no_leader": "time without a leader", "detection": "detection time"}  # fmt: skip
+               "no_leader": "time without a leader", "detection": "detection time",
+               "committed": "time to commit", "no_commit": "time without commits"}  # fmt: skip
 # The parameters that `setup` states if they have only one value.
 _IN_SETUP = ("protocol", "nodes", "experiment", "network", "network.one_way_delay_ms",
              "network.loss_probability")  # fmt: skip
@@ -234,7 +236,7 @@ def delay(network: Mapping[str, Any]) -> str:
 
 
 def caption(result: Sweep) -> str:
-    """Describes a sweep in one line: its setup, its number of trials and its seed."""
+    """Describes a sweep in one line: its setup, its trials, its seed and its violations."""
     measured = result._flag_counts["measured"]
     least, most = min(measured), max(measured)
     trials = f"{least:,}" if least == most else f"{least:,} to {most:,}"
@@ -247,6 +249,9 @@ def caption(result: Sweep) -> str:
     for name, column in _value_names(result).items():
         if len(set(column)) == 1 and name not in _IN_SETUP:
             about += f", {_describe_setting(name, column[0])}"
-    return f"{about}; {trials}, seed {result.seed}" + (
-        ", interrupted" if result.interrupted else ""
-    )
+    if rotation := result._rotation_text():
+        about += f", {rotation}"
+    trials += f", seed {result.seed}" + (", interrupted" if result.interrupted else "")
+    count = sum(result.violated)
+    violated = f"{counted(count, 'trial')} violated an invariant" if count else ""
+    return "; ".join(filter(None, (about, trials, violated)))

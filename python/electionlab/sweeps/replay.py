@@ -54,7 +54,9 @@ def start_trial(point: Point, trial: int, *, record: bool = True) -> StartedTria
     return StartedTrial(cluster, measured, actions[start + 1 :])
 
 
-def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
+def replay_trial(
+    point: Point, trial: int, *, record: bool = True
+) -> tuple[Cluster, Mapping[str, Any]]:
     """Runs a whole trial, and returns its cluster and its measures.
 
     Raises:
@@ -65,10 +67,10 @@ def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
     work = point.work
     assert work is not None
     if work.function is not None:
-        cluster = work.cluster(point.seed, trial, record=True)
+        cluster = work.cluster(point.seed, trial, record=record)
         return cluster, run_custom_trial(work, cluster)
     row = {name: column[0] for name, column in work.run(point.seed, trial, 1).items()}
-    started = start_trial(point, trial)
+    started = start_trial(point, trial, record=record)
     cluster = started.cluster
     if started.measured:
         form = _with_moments(work.experiment, cluster)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import hashlib
@@ -19,7 +20,7 @@ from electionlab._core import __version__, trial_measures
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
-from electionlab._util.text import counted
+from electionlab._util.text import counted, listed
 from electionlab._util.validation import no_such, path_of, warn_direct_caller, whole_number
 from electionlab.sweeps.censoring import lower_bounds
 from electionlab.sweeps.chunks import FLAGS
@@ -34,6 +35,13 @@ from electionlab.sweeps.estimates import (
     with_warning,
 )
 from electionlab.sweeps.intervals import unseen_share
+from electionlab.sweeps.leader_columns import (
+    LEADER_COLUMNS,
+    from_arrow,
+    members_of,
+    refuse_labels,
+    to_labels,
+)
 from electionlab.sweeps.points import Point, canonical_json, plain_value, shown
 from electionlab.sweeps.replay import replay_trial
 from electionlab.traces.trace import source_hash
@@ -55,6 +63,8 @@ _FORMAT_VERSION = 1
 _METADATA_KEY = b"electionlab.sweep"
 #: `to_parquet` converts and writes this many trials at a time.
 _ROW_GROUP = 1 << 17
+#: A result lists the nodes that lead in turn if there are at most this many.
+_MAX_LISTED = 5
 
 
 def _concatenate_read_only(parts: Sequence[Array], kind: Any = None) -> Array:
@@ -99,6 +109,9 @@ class Sweep:
     # Maps a column's name to that column's values from all batches, joined into one array. `column`
     # fills this cache on first use.
     _cache: dict[str, Array] = dataclasses.field(default_factory=dict)
+    # Maps "POINT_ID/TRIAL" to the names of the invariants that this trial violated. Files keep it,
+    # because they may lack the code to run the trial again.
+    _invariants: dict[str, str] = dataclasses.field(default_factory=dict)
 
     @classmethod
     def of_chunks(
@@ -151,15 +164,16 @@ class Sweep:
 
     @functools.cached_property
     def _flag_counts(self) -> dict[str, list[int]]:
-        """How many trials of each point have the flags "measured" and "censored"."""
+        """How many trials of each point have each of the flags."""
         return {
             flag: [sum(int(np.count_nonzero(t[flag])) for _, t in each) for each in self._chunks]
-            for flag in ("measured", "censored")
+            for flag in FLAGS
         }
 
-    def _incomplete_text(self) -> str:
-        """Counts the censored and unmeasured trials, as in " (3 censored)", or returns ""."""
+    def _flagged_text(self) -> str:
+        """Counts the trials that need attention, as in " (3 censored)", or returns ""."""
         counts = {
+            "violated an invariant": sum(self.violated),
             "censored": sum(self._flag_counts["censored"]),
             "not measured": sum(self.unmeasured),
         }
@@ -170,6 +184,59 @@ class Sweep:
     def unmeasured(self) -> tuple[int, ...]:
         """The number of trials of each point that measured nothing, as they lost no leader."""
         return tuple(np.subtract(self.trials, self._flag_counts["measured"]).tolist())
+
+    @property
+    def violated(self) -> tuple[int, ...]:
+        """The number of trials of each point that violated an invariant, measured or not."""
+        return tuple(self._flag_counts["violated"])
+
+    def _first_violation(self, number: int) -> tuple[int, str]:
+        """Returns a point's first trial with a violation, and its invariants ("" if unknown)."""
+        point = self.points[number]
+        trial = next(
+            first + int(table["violated"].argmax())
+            for first, table in self._chunks[number]
+            if table["violated"].any()
+        )
+        key = f"{point.id}/{trial}"
+        if key not in self._invariants and point.work is not None:
+            # The user's code may work only on the executor's machines. That must not cost the
+            # finished sweep, and `cluster` still shows the error.
+            with contextlib.suppress(Exception):
+                found = replay_trial(point, trial, record=False)[0].violations
+                self._invariants[key] = listed(dict.fromkeys(one["invariant"] for one in found))
+        return trial, self._invariants.get(key, "")
+
+    def _violation_warning(self, result: str = "result") -> str:
+        """Counts the violations and says how to open one from ``result``, or returns ""."""
+        points = [number for number, count in enumerate(self.violated) if count]
+        if not points:
+            return ""
+        trial, invariants = self._first_violation(points[0])
+        spread = f", at {len(points):,} of {len(self):,} points" if len(self) > 1 else ""
+        which = f", which violated {invariants}" if invariants else ""
+        return (
+            f"{sum(self.violated):,} of {counted(sum(self.trials), 'trial')} violated an invariant"
+            f"{spread}. The first is trial {trial}{self._at_text(points[0])}{which}. Open it with "
+            f"{result}.cluster({points[0]}, {trial})"
+        )
+
+    def _at_text(self, point: int) -> str:
+        """Names a point, as in " at nodes=3", or returns "" if nothing was swept."""
+        where = ", ".join(f"{n}={value!r}" for n, value in self.points[point].values.items())
+        return f" at {where}" if where else ""
+
+    def _rotation_text(self) -> str:
+        """Says that the trials start with different leaders, or returns ""."""
+        given = (point.definition.get("experiment", {}).get("leaders") for point in self.points)
+        rotations = [tuple(leaders) for leaders in given if leaders]
+        if not rotations:
+            return ""
+        nodes = "the nodes that may lead"
+        if len(set(rotations)) == 1 and len(rotations[0]) <= _MAX_LISTED:
+            nodes = f"nodes {listed(rotations[0])}"
+        some = f" at {counted(len(rotations), 'point')}" if len(rotations) < len(self) else ""
+        return f"initial leader rotates through {nodes}{some}"
 
     @property
     def experiment(self) -> str:
@@ -192,7 +259,9 @@ class Sweep:
         count = counted(len(self.points), "point")
         over = f" over {', '.join(self.parameters)}" if self.parameters else ""
         ended = "; interrupted" if self.interrupted else ""
-        trials = f"{sum(self.trials):,} trials{self._incomplete_text()}"
+        trials = f"{sum(self.trials):,} trials{self._flagged_text()}"
+        if rotation := self._rotation_text():
+            trials += f"; {rotation}"
         return f"Sweep({self.experiment}; {count}{over}; {trials}; seed={self.seed}{ended})"
 
     def _attribute_hints(self) -> dict[str, str]:
@@ -202,7 +271,9 @@ class Sweep:
     def _repr_html_(self) -> str:
         frame, warning = self._point_table(every=False, as_text=True)
         table = frame.to_html(index=False, float_format=lambda v: f"{v:,.4g}")
-        note = f"<p>{html.escape(warning)}</p>" if warning else ""
+        note = "".join(
+            f"<p>{html.escape(w)}</p>" for w in (self._violation_warning(), warning) if w
+        )
         return f"<b>{html.escape(repr(self))}</b>{table}{note}"
 
     def __iter__(self) -> Iterator[Sweep]:
@@ -229,7 +300,7 @@ class Sweep:
                 f"point={number!r}: must be a whole number; use at() to select by value"
             )
         number = int(number) % len(self.points)
-        columns = {name: self.column(name, point=number) for name in self.measures}
+        columns = {name: self._column(name, number, measured=False) for name in self.measures}
         # Each run of consecutive trial numbers becomes one batch, as [first trial, start, end].
         runs: list[list[int]] = []
         for first, table in self._chunks[number]:
@@ -283,7 +354,7 @@ class Sweep:
 
         Returns:
             An array of float64, int64 or uint8. Times are in ms, and NaN if the trial ended before
-            the event.
+            the event. "old_leader" and "leader" are arrays of objects: labels, or None for no node.
 
         Raises:
             ValueError: There is no such measure.
@@ -292,7 +363,19 @@ class Sweep:
             raise no_such("measure", name, self.measures)
         if point is not None:
             point = whole_number("point", point, 0, len(self.points) - 1)
+        if name in LEADER_COLUMNS:
+            return _concatenate_read_only(
+                [
+                    to_labels(self._column(name, k, measured=measured), self.points[k])
+                    for k in (range(len(self)) if point is None else [point])
+                ]
+            )
         return self._column(name, point, measured=measured and name != "measured")
+
+    def _check_numeric(self, measure: str) -> None:
+        """Raises a ValueError unless ``measure`` is a column of numbers."""
+        refuse_labels(measure)
+        self.column(measure)
 
     def _column(self, name: str, point: int | None, *, measured: bool) -> Array:
         if name not in self._cache:
@@ -330,20 +413,20 @@ class Sweep:
         """A hash of all settings and trials as 64 hex digits. Equal results have equal digests."""
         found = hashlib.sha256(canonical_json([self._metadata(), self.measures]).encode())
         for name in ("point", "trial", *self.measures):
-            column = self.column(name)
+            column = self._column(name, None, measured=False)
             found.update(column.astype(column.dtype.newbyteorder("<"), copy=False).tobytes())
         return found.hexdigest()
 
     # --- single trials ----------------------------------------------------------------------------
 
-    def slowest(self, measure: str = "agreed_ms", *, point: int | None = None) -> tuple[int, int]:
+    def slowest(self, measure: str | None = None, *, point: int | None = None) -> tuple[int, int]:
         """Finds the trial with the highest value of a measure, to pass it to `cluster`.
 
         A trial that ended without a value counts as the slowest. Trials that could not be measured
         are left out.
 
         Args:
-            measure: The name of the measure.
+            measure: The name of the measure. The default is as for `plot_ecdf`.
             point: Search only the point with this index. By default all points are searched.
 
         Returns:
@@ -352,6 +435,8 @@ class Sweep:
         Raises:
             ValueError: There is no such measure or point, or no trial was measured.
         """
+        measure = self._measure_or_main(measure)
+        refuse_labels(measure)
         values = self.column(measure, point=point)
         is_measured = self.column("measured", point=point) == 1
         if not is_measured.any():
@@ -397,6 +482,8 @@ class Sweep:
                 for name, column in table.items():
                     was, now = column[trial - first], again.get(name, math.nan)
                     if not np.array_equal(was, now, equal_nan=True):
+                        if name in LEADER_COLUMNS and name in again:
+                            was, now = to_labels(np.array([was, now]), self.points[point])
                         warn_direct_caller(
                             f"this run is not trial {trial}: its {name} is {now}, but was {was}. "
                             "The code has changed, or it uses random numbers other than "
@@ -429,7 +516,7 @@ class Sweep:
         Raises:
             ValueError: There is no such measure, statistic or point.
         """
-        self.column(measure)
+        self._check_numeric(measure)
         point = self._one_point(point)
         figure = self._estimate(measure, statistic, point)
         if warning := self._summarise_warnings(measure, {point: figure}):
@@ -455,6 +542,8 @@ class Sweep:
                 [np.zeros(part.size, bool) if mask is None else mask for part, mask in samples]
             )
         figure = estimate(values, statistic, censored=censored, seed=self.seed)
+        violated = sum(self._flag_counts["violated"][point] for point in points)
+        figure = dataclasses.replace(figure, violated=violated)
         if measure in ("committed_ms", "no_commit_ms") and figure.trials < values.size:
             needs = "it needs a protocol with a log, and proposals, as until='committed' makes"
             return with_warning(figure, needs)
@@ -477,9 +566,8 @@ class Sweep:
         warned = [point for point, reason in reasons.items() if reason]
         if not warned:
             return None
-        where = ", ".join(f"{n}={value!r}" for n, value in self.points[warned[0]].values.items())
         count = f" ({len(warned):,} of the {len(self.points):,} points have a warning)"
-        text = f"{measure}{' at ' if where else ''}{where}: {reasons[warned[0]]}"
+        text = f"{measure}{self._at_text(warned[0])}: {reasons[warned[0]]}"
         return text + count if len(warned) > 1 else text
 
     def difference(
@@ -510,12 +598,13 @@ class Sweep:
             The difference in the unit of the statistic, with its 95% confidence interval. If
             censoring makes one of the two values a lower bound, ``at_least`` or ``at_most`` is set,
             and if both, the value is NaN. ``trials`` is the smaller of the two points' counts, and
-            ``censored`` is the larger. Warnings are issued as by `estimate`.
+            ``censored`` and ``violated`` are the larger. Warnings are issued as by `estimate`, and
+            also if a point violated an invariant, because an unsafe protocol is often faster.
 
         Raises:
             ValueError: There is no such measure, statistic or point, or both points are the same.
         """
-        self.column(measure)
+        self._check_numeric(measure)
         points = self._point_given("a", a), self._point_given("b", b)
         if points[0] == points[1]:
             raise ValueError(f"b={b!r}: must be another point than a={a!r}")
@@ -536,6 +625,11 @@ class Sweep:
                     "may differ, and by more than the interval allows for"
                 )
         figure = with_warning(difference(first, second, together), unseen)
+        figure = dataclasses.replace(figure, violated=max(self.violated[k] for k in points))
+        for name, k in zip("ab", points, strict=True):
+            if self.violated[k] and measure != "violated":
+                counts = f"{self.violated[k]:,} of {counted(self.trials[k], 'trial')}"
+                figure = with_warning(figure, f"in {name}, {counts} violated an invariant")
         if figure.warning:
             warn_direct_caller(f"the difference of {measure}: {figure.warning}")
         return figure
@@ -573,7 +667,8 @@ class Sweep:
         Returns:
             The swept values, and the value, low, high, trials and censored of each `Estimate`. The
             names of the first three end in _ms if they are times. If any value is only a lower
-            bound, the column at_least marks it. One ``UsageWarning`` summarises all warnings.
+            bound, the column at_least marks it. If any trials violated an invariant, the column
+            violated counts them. One ``UsageWarning`` summarises all warnings.
 
         Raises:
             ValueError: There is no such measure or statistic.
@@ -581,13 +676,15 @@ class Sweep:
         require("pandas")
         import pandas as pd
 
-        self.column(measure)
+        self._check_numeric(measure)
         unit = split_unit(measure)[1] if threshold_of(statistic) is None else ""
         found = [self._estimate(measure, statistic, k) for k in range(len(self.points))]
         if warning := self._summarise_warnings(measure, dict(enumerate(found))):
             warn_direct_caller(warning)
         names = {f"{field}{unit}": field for field in ("value", "low", "high")}
         names |= {"trials": "trials", "censored": "censored"}
+        if any(self.violated):
+            names["violated"] = "violated"
         if any(figure.at_least for figure in found):
             names["at_least"] = "at_least"
         columns = {name: [getattr(one, field) for one in found] for name, field in names.items()}
@@ -601,7 +698,7 @@ class Sweep:
             last fraction is below 1 if some trials are censored or have no value.
         """
         point = self._one_point(point)
-        self.column(measure)
+        self._check_numeric(measure)
         values, censored = self._measured_values(measure, point)
         x = (values if censored is None else values[~censored]).astype(np.float64)
         x.sort()
@@ -629,19 +726,19 @@ class Sweep:
 
         Args:
             per: With "point", there is one row per point and one statistic per requested measure
-                (elected_ms and agreed_ms by default). It is the median of a time, the mean of a
-                count, or the share of trials. "all" includes every measure. It adds the mean and
-                the 99th percentile for times, and the share of trials above 0 for counts. With
-                "trial", there is one row per trial with all measures.
+                (by default those that suit the experiment). It is the median of a time, the mean of
+                a count, or the share of trials. "all" includes every numeric measure. It adds the
+                mean and the 99th percentile for times, and the share of trials above 0 for counts.
+                With "trial", there is one row per trial with all measures.
 
         Returns:
             The swept values, the number of measured trials, and each statistic with its 95%
             confidence limits, as in agreed_p50_ms, agreed_p50_low_ms and agreed_p50_high_ms. If
-            needed, the columns unmeasured and censored count such trials, and a column such as
-            agreed_p50_at_least marks the values that are only lower bounds. "all" adds the point's
-            number and seed, and for each time the number of trials that it is based on and that are
-            censored. "trial" adds the point and trial numbers. Ranges appear as text, such as
-            "150-300".
+            needed, the columns violated, unmeasured and censored count such trials, and a column
+            such as agreed_p50_at_least marks the values that are only lower bounds. "all" adds the
+            point's number and seed, and for each time the number of trials that it is based on and
+            that are censored. "trial" adds the point and trial numbers, and puts "swept_" before a
+            swept name that a measure has too. Ranges appear as text, such as "150-300".
 
         Raises:
             ValueError: ``per`` is none of these.
@@ -664,12 +761,16 @@ class Sweep:
         require("pandas")
         import pandas as pd
 
-        return {
-            str(name): cells.to_numpy()
-            if pd.api.types.is_numeric_dtype(cells.dtype)
-            else pd.Categorical(cells, categories=cells.dropna().unique())
-            for name, cells in self._swept_frame().items()
-        }
+        found: dict[str, Any] = {}
+        for name, cells in self._swept_frame().items():
+            if pd.api.types.is_numeric_dtype(cells.dtype):
+                found[str(name)] = cells.to_numpy()
+                continue
+            if any(isinstance(cell, str) for cell in cells):
+                # A column of a Parquet file cannot mix text and numbers.
+                cells = cells.map(str, na_action="ignore")
+            found[str(name)] = pd.Categorical(cells, categories=cells.dropna().unique())
+        return found
 
     @staticmethod
     def _trial_frame(coded: Mapping[str, Any], columns: Columns) -> pd.DataFrame:
@@ -678,8 +779,14 @@ class Sweep:
         import pandas as pd
 
         place = columns["point"]
-        swept = {name: cells[place] for name, cells in coded.items()}
-        return pd.DataFrame({"point": place, **swept, **columns}, copy=False)
+        swept = {f"swept_{n}" if n in columns else n: cells[place] for n, cells in coded.items()}
+        # Without the dtype, pandas would turn None into NaN.
+        labels = {
+            n: pd.Series(columns[n], dtype=object, copy=True)
+            for n in LEADER_COLUMNS
+            if n in columns
+        }
+        return pd.DataFrame({"point": place, **swept, **columns, **labels}, copy=False)
 
     def _point_table(self, *, every: bool, as_text: bool = False) -> tuple[pd.DataFrame, str]:
         """Returns the table with one row per point, and a summary of its warnings or ""."""
@@ -688,14 +795,15 @@ class Sweep:
 
         columns: dict[str, Any] = {"seed": [p.seed for p in self.points]} if every else {}
         columns["trials"] = self._flag_counts["measured"]
+        if any(self.violated):
+            columns["violated"] = self.violated
         if any(self.unmeasured):
             columns["unmeasured"] = self.unmeasured
         if any(self._flag_counts["censored"]):
             columns["censored"] = self._flag_counts["censored"]
         warnings: dict[str, str | None] = {}
-        for measure in (
-            [n for n in self.measures if n != "from_ms"] if every else self._default_measures()
-        ):
+        numeric = [name for name in self.measures if name not in ("from_ms", *LEADER_COLUMNS)]
+        for measure in numeric if every else self._default_measures():
             name, unit = split_unit(measure)
             labels = ["mean", "p50", "p99"] if unit else ["mean", "share"]
             if measure in FLAGS or not every:
@@ -726,11 +834,40 @@ class Sweep:
         """Returns the measures that `to_frame` shows by default.
 
         These are the measures that the caller selected. If the sweep kept all measures, they are
-        elected_ms and agreed_ms.
+        those that answer the questions of its experiments.
         """
-        if set(self.measures) == set(trial_measures):
-            return ["elected_ms", "agreed_ms"]
-        return [name for name in self.measures if name not in FLAGS]
+        if {*self.measures, *LEADER_COLUMNS} != {*trial_measures, *LEADER_COLUMNS}:
+            return [name for name in self.measures if name not in (*FLAGS, *LEADER_COLUMNS)]
+        return list(
+            dict.fromkeys(n for k in range(len(self)) for n in self._experiment_measures(k))
+        )
+
+    def _experiment_measures(self, number: int) -> list[str]:
+        """Returns the measures that answer the question of a point's experiment."""
+        point = self.points[number]
+        kind = point.experiment.partition("(")[0]
+        until = point.definition.get("experiment", {}).get("until")
+        if kind == "rolling_restart":
+            commits = ["no_commit_ms"] if until == "committed" else []
+            return [*commits, "no_leader_ms", "no_agreed_leader_ms"]
+        names = ["elected_ms", f"{until}_ms" if until in ("elected", "committed") else "agreed_ms"]
+        if kind == "schedule" or until == "horizon":
+            # Anything can happen in these trials, so they may have no failover, or many.
+            names += ["no_leader_ms", "no_connected_leader_ms", "split_brain_ms"]
+            seen = [n for n in names if not np.isnan(self._measured_values(n, number)[0]).all()]
+            return seen or names
+        return [*names, "split_brain_ms"] if kind in ("partition", "pause") else names
+
+    def _measure_or_main(self, measure: str | None) -> str:
+        """Returns ``measure``, or for None the most telling of the default measures."""
+        if measure is not None:
+            return measure
+        names = self._default_measures()
+        if not names:
+            raise ValueError("measure=None: the result has no times or counts")
+        return next(
+            (n for n in ("committed_ms", "agreed_ms", "elected_ms") if n in names), names[0]
+        )
 
     def _metadata(self) -> dict[str, Any]:
         """Returns the result's metadata (everything except the trials) as plain data."""
@@ -758,7 +895,8 @@ class Sweep:
 
         The columns are those of ``to_frame("trial")``. The metadata holds the points with their
         experiments, the seed and the version. This method needs pyarrow
-        (``pip install electionlab[parquet]``).
+        (``pip install electionlab[parquet]``). If any point has text as labels, the columns
+        old_leader and leader are text.
         """
         require("pyarrow")
         import pyarrow as pa
@@ -766,23 +904,28 @@ class Sweep:
 
         target = path_of("path", path)
         coded = self._swept_columns()
+        labelled = [name for name in LEADER_COLUMNS if name in self.measures]
+        as_text = any(isinstance(members_of(point)[0], str) for point in self.points)
         tables = (
             pa.Table.from_pandas(self._trial_frame(coded, columns), preserve_index=False)
-            for columns in self._row_groups()
+            for columns in self._row_groups(labels_as_text=as_text)
         )
         first = next(tables)
-        schema = first.schema.with_metadata(
-            {
-                _METADATA_KEY: json.dumps(
-                    {**self._metadata(), "source_hash": self.source_hash}
-                ).encode()
-            }
+        about = {**self._metadata(), "source_hash": self.source_hash}
+        for number in np.flatnonzero(self.violated).tolist():
+            trial, invariants = self._first_violation(number)
+            about.setdefault("invariants", {})[f"{self.points[number].id}/{trial}"] = invariants
+        # The type of the labels cannot be inferred from a group of rows without any leader.
+        kind = pa.string() if as_text else pa.int64()
+        schema = pa.schema(
+            [f.with_type(kind) if f.name in labelled else f for f in first.schema],
+            {_METADATA_KEY: json.dumps(about).encode()},
         )
         with parquet.ParquetWriter(target, schema, compression="zstd") as writer:
             for table in itertools.chain([first], tables):
-                writer.write_table(table)
+                writer.write_table(table.cast(schema))
 
-    def _row_groups(self) -> Iterator[Columns]:
+    def _row_groups(self, *, labels_as_text: bool) -> Iterator[Columns]:
         """Yields all columns in at least one group of rows, whose sizes ignore the batches."""
         parts: list[Columns] = []
         rows = 0
@@ -799,6 +942,10 @@ class Sweep:
                     end = min(size, at + _ROW_GROUP - rows)
                     trial = np.arange(first + at, first + end, dtype=np.int64)
                     part = {name: table[name][at:end] for name in self.measures}
+                    for name in part.keys() & LEADER_COLUMNS:
+                        part[name] = to_labels(
+                            part[name], self.points[point], as_text=labels_as_text
+                        )
                     parts.append({"point": np.full_like(trial, point), "trial": trial, **part})
                     rows, at = rows + end - at, end
         names = ("point", "trial", *self.measures)
@@ -815,6 +962,9 @@ class Sweep:
 
         Raises:
             ValueError: The file is damaged or is not a sweep result.
+
+        Warns:
+            UsageWarning: Some trials violated an invariant.
         """
         require("pyarrow")
         import pyarrow as pa
@@ -827,11 +977,12 @@ class Sweep:
             if size.num_rows * size.num_columns * 8 > 10**9 + 1000 * source.stat().st_size:
                 raise ValueError(f"{size.num_rows:,} trials are too many for a file of its size")
             # Read only the numeric columns, because a malicious file could exhaust the memory with
-            # one long string that is repeated in every row.
+            # one long string that is repeated in every row. Labels are read as a dictionary.
             schema = parquet.read_schema(source)
             untrusted.check_printable("a column", schema.names)
-            numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
-            table = parquet.read_table(source, columns=numeric)
+            texts = [f.name for f in schema if f.name in LEADER_COLUMNS and f.type == pa.string()]
+            wanted = [f.name for f in schema if pa.types.is_primitive(f.type) or f.name in texts]
+            table = parquet.read_table(source, columns=wanted, read_dictionary=texts)
             about = untrusted.parse_json((schema.metadata or {})[_METADATA_KEY])
             untrusted.check_printable("a name", about)
             if about["format"] != _FORMAT_VERSION:
@@ -847,14 +998,16 @@ class Sweep:
                 )
                 for p in about["points"]
             )
-            skipped = {"point", "trial", *(points[0].values if points else ())}
+            swept = points[0].values if points else ()
+            skipped = {"point", "trial"}
+            skipped |= {f"swept_{n}" if f"swept_{n}" in schema.names else n for n in swept}
             columns = {
-                name: table.column(name).to_numpy()
+                name: table[name] if name in LEADER_COLUMNS else table[name].to_numpy()
                 for name in table.column_names
                 if name not in skipped
             }
             numbers, trials = (table.column(n).to_numpy() for n in ("point", "trial"))
-            for flag in ("measured", "censored") if numbers.size else ():
+            for flag in FLAGS if numbers.size else ():
                 if flag not in columns:
                     raise ValueError(f"it has no column {flag!r}")
             for point in points:
@@ -868,8 +1021,10 @@ class Sweep:
                 starts = np.flatnonzero(breaks)
                 for a, b in zip(starts, [*starts[1:], numbers.size], strict=True):
                     part = {name: column[a:b] for name, column in columns.items()}
+                    for name in part.keys() & LEADER_COLUMNS:
+                        part[name] = from_arrow(name, part[name], points[int(numbers[a])])
                     chunks[int(numbers[a])].append((int(trials[a]), part))
-            return cls.of_chunks(
+            result = cls.of_chunks(
                 points,
                 chunks,
                 seed=about["seed"],
@@ -878,6 +1033,9 @@ class Sweep:
                 interrupted=about["interrupted"],
                 sources=str(about.get("source_hash", "")),
             )
+            result._invariants.update(about.get("invariants", {}))
+            result._rotation_text()  # Damaged leaders must fail here too.
+            violations = result._violation_warning()
         except (
             pa.ArrowException,
             OSError,
@@ -886,10 +1044,14 @@ class Sweep:
             TypeError,
             ValueError,
             AttributeError,
+            OverflowError,
         ) as error:
             text = str(error).splitlines()[0] if str(error) else type(error).__name__
             text = untrusted.shown(text, 300)
             raise ValueError(f"path={str(source)!r}: is not a sweep result ({text})") from None
+        if violations:
+            warn_direct_caller(violations)
+        return result
 
     # --- joining ----------------------------------------------------------------------------------
 
@@ -930,7 +1092,7 @@ class Sweep:
                         "first_trial= to run others"
                     )
             chunks[place] = merged
-        return Sweep.of_chunks(
+        joined = Sweep.of_chunks(
             points,
             chunks,
             seed=self.seed,
@@ -939,12 +1101,13 @@ class Sweep:
             interrupted=self.interrupted or other.interrupted,
             sources=self.source_hash,
         )
+        return dataclasses.replace(joined, _invariants=self._invariants | other._invariants)
 
     # --- plots ------------------------------------------------------------------------------------
 
     def plot_ecdf(
         self,
-        measure: str,
+        measure: str | None = None,
         *,
         confidence: float | None = None,
         xscale: Scale | None = None,
@@ -959,7 +1122,8 @@ class Sweep:
         arrowhead at the horizon, and the legend counts them.
 
         Args:
-            measure: The name of the measure.
+            measure: The name of the measure. By default it is the last stage of the election that
+                `to_frame` shows, such as agreed_ms, or else its first measure.
             confidence: Draw a band that contains the whole true curve with this probability.
             xscale: "linear" or "log". By default a scale is logarithmic if the values span a factor
                 of 10. A logarithmic scale keeps a place for 0.
@@ -976,7 +1140,7 @@ class Sweep:
 
         return plot_sweep_distributions(
             self,
-            measure,
+            self._measure_or_main(measure),
             confidence=confidence,
             xscale=xscale,
             legend=legend,
@@ -987,7 +1151,7 @@ class Sweep:
 
     def plot_survival(
         self,
-        measure: str,
+        measure: str | None = None,
         *,
         confidence: float | None = 0.95,
         xscale: Scale | None = None,
@@ -1005,7 +1169,7 @@ class Sweep:
         Censored trials and errors are as for `plot_ecdf`.
 
         Args:
-            measure: The name of the measure.
+            measure: The name of the measure. The default is as for `plot_ecdf`.
             confidence: The level of the band, which holds for each x by itself (Clopper and Pearson
                 1934), or None for no band.
             xscale: As for `plot_ecdf`.
@@ -1019,7 +1183,7 @@ class Sweep:
 
         return plot_sweep_distributions(
             self,
-            measure,
+            self._measure_or_main(measure),
             survival=True,
             confidence=confidence,
             xscale=xscale,
@@ -1033,7 +1197,7 @@ class Sweep:
     def plot_lines(
         self,
         x: str,
-        measure: str,
+        measure: str | None = None,
         statistic: Statistic = "median",
         *,
         formula: str | Callable[[Mapping[str, Any]], float] | None = None,
@@ -1047,11 +1211,12 @@ class Sweep:
         """Plots a statistic and its 95% interval against a swept parameter.
 
         An arrow marks a lower bound, a dotted line an open end of an interval, and a hollow marker
-        an estimate with another warning. One ``UsageWarning`` summarises all warnings.
+        an estimate with another warning. A red square marks a point that violated an invariant.
+        One ``UsageWarning`` summarises all warnings.
 
         Args:
             x: The parameter on the x axis. Each combination of the others gets a curve, up to 7.
-            measure: The name of the measure.
+            measure: The name of the measure. The default is as for `plot_ecdf`.
             statistic: As for `estimate`.
             formula: The expected value, drawn as a dashed line. Either a name in
                 `electionlab.sweeps.formulas.FORMULAS`, or a function of a point's swept values.
@@ -1070,7 +1235,7 @@ class Sweep:
         return plot_sweep_lines(
             self,
             x,
-            measure,
+            self._measure_or_main(measure),
             statistic,
             formula=formula,
             pool=pool,
@@ -1085,7 +1250,7 @@ class Sweep:
         self,
         x: str,
         y: str,
-        measure: str,
+        measure: str | None = None,
         statistic: Statistic = "median",
         *,
         colorscale: Scale | None = None,
@@ -1097,12 +1262,13 @@ class Sweep:
 
         The cells show the estimates and their 95% intervals if these fit. A lower bound is hatched
         and has no colour. A triangle marks an open interval, and a circle an estimate with another
-        warning. One ``UsageWarning`` summarises all warnings.
+        warning. A red square marks a cell that violated an invariant. One ``UsageWarning``
+        summarises all warnings.
 
         Args:
             x: The parameter on the x axis.
             y: The parameter on the y axis.
-            measure: The name of the measure.
+            measure: The name of the measure. The default is as for `plot_ecdf`.
             statistic: As for `estimate`.
             colorscale: "linear" or "log", as ``xscale`` for `plot_ecdf`.
             title: Replaces the title, which by default sums up the data. "" leaves it out.
@@ -1115,7 +1281,15 @@ class Sweep:
         from electionlab.sweeps.plot import plot_sweep_heatmap
 
         return plot_sweep_heatmap(
-            self, x, y, measure, statistic, colorscale=colorscale, title=title, ax=ax, size=size
+            self,
+            x,
+            y,
+            self._measure_or_main(measure),
+            statistic,
+            colorscale=colorscale,
+            title=title,
+            ax=ax,
+            size=size,
         )
 
 

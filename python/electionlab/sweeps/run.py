@@ -48,6 +48,7 @@ from electionlab.sweeps.estimates import (
     without_spread,
 )
 from electionlab.sweeps.journal import Journal, key_of
+from electionlab.sweeps.leader_columns import refuse_labels
 from electionlab.sweeps.points import Base, Point, Work, make_points
 from electionlab.sweeps.result import Sweep
 
@@ -91,6 +92,7 @@ class Precision:
     def __post_init__(self) -> None:
         if not isinstance(self.measure, str):
             raise ValueError(f"measure={self.measure!r}: must be the name of a column")
+        refuse_labels(self.measure)
         check_statistic(self.statistic)
         width = real_number("relative_half_width", self.relative_half_width, above=0)
         object.__setattr__(self, "relative_half_width", width)
@@ -198,8 +200,9 @@ def sweep(
         Exception: Any exception that a worker raised.
 
     Warns:
-        UsageWarning: Some trials could not be measured, the journal has trials of other code, or
-            the swept protocols have different default experiments.
+        UsageWarning: Some trials violated an invariant or could not be measured, the journal has
+            trials of other code, or the swept protocols have different default experiments. The
+            first trial with a violation runs once more, to name the invariant.
     """
     trials = whole_number("trials", trials, 1, 10**9)
     first_trial = whole_number("first_trial", first_trial, 0, 2**62)
@@ -240,6 +243,8 @@ def sweep(
         journal=journal,
     )
     warn_if_changed()
+    if violations := result._violation_warning():
+        warn_direct_caller(violations)
     for warning in warnings_of(result, until):
         warn_direct_caller(warning)
     return result
@@ -323,7 +328,7 @@ def complete(found: Sweep) -> Columns:
     """
     if found.interrupted:
         raise KeyboardInterrupt
-    return {name: found.column(name) for name in found.measures}
+    return {name: found._column(name, None, measured=False) for name in found.measures}
 
 
 def _run_points(

@@ -90,7 +90,7 @@ def test_precision_ends_with_a_word_on_a_measure_that_never_varies(statistic: st
     until = Precision("messages", statistic, 0.01)
     with pytest.warns(UsageWarning, match="all 400 trials gave 16"):
         result = el.sweep(el.LeLann(4), until=until, trials=100, experiment=X.cold_start())
-    figure = warned(result, "messages", "mean", says="may differ")
+    figure = result.estimate("messages", "mean")
     assert 15.84 < figure.low < figure.value == 16 < figure.high < 16.16
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import matplotlib.figure
@@ -35,7 +36,77 @@ def test_an_experiment_takes_labels(labels: Any, kind: Any, nodes: dict[str, int
         for p, e in ((cls(labels), kind(**named)), (cls(3), kind(**nodes)))
     )
     for name in ours.measures:
-        np.testing.assert_array_equal(ours.column(name), numbered.column(name), name)
+        expected = list(numbered[name])
+        if name in ("old_leader", "leader"):
+            expected = [rank and sorted(labels)[rank - 1] for rank in expected]
+        np.testing.assert_array_equal(ours[name], expected, name)
+
+
+def test_a_trial_names_its_leaders(labels: Any) -> None:
+    result = el.sweep(el.Raft(labels), trials=6, threads=1)
+    assert list(result["leader"]) == [result.cluster(0, k).leader for k in range(6)]
+    assert set(result["old_leader"]) == {min(labels)}
+
+
+def first_winner(cluster: el.Cluster) -> dict[str, Any]:
+    return {"old_leader": None, "leader": cluster.run_until_leader(200), "end_ms": cluster.now}
+
+
+@pytest.mark.parametrize(
+    "experiment",
+    [experiments.cold_start(horizon_ms=200), experiments.custom(first_winner)],
+    ids=repr,
+)
+def test_each_point_keeps_its_labels_in_tables_and_files(
+    labels: Any, experiment: Any, tmp_path: Path
+) -> None:
+    from pyarrow import parquet
+
+    result, resumed = (
+        el.sweep(
+            el.Raft(3),
+            {"nodes": [labels, 2]},
+            experiment=experiment,
+            trials=8,
+            save=tmp_path / "journal",
+            resume=True,
+        )
+        for _ in range(2)
+    )
+    winners = [result.cluster(point, k).leader for point in (0, 1) for k in range(8)]
+    assert None in winners
+    assert set(winners) & set(labels)
+    result.to_parquet(path := tmp_path / "result.parquet")
+    assert parquet.read_table(path)["leader"].to_pylist()[:8] == winners[:8]
+    for same in (result, resumed, el.sweeps.Sweep.read_parquet(path), result[0] + result[1]):
+        assert same.digest == result.digest
+        assert list(same.to_frame("trial")["leader"]) == winners
+        assert list(same.at(nodes=2)["leader"]) == winners[8:]
+        assert set(same.column("old_leader")) == {None}
+
+
+def test_a_swept_name_does_not_hide_the_winner(labels: Any, tmp_path: Path) -> None:
+    result = el.sweep(
+        el.Raft(labels),
+        {"leader": labels},
+        experiment=lambda leader: experiments.leader_crash(leader=leader),
+        trials=1,
+    )
+    result.to_parquet(path := tmp_path / "result.parquet")
+    frame = el.sweeps.Sweep.read_parquet(path).to_frame("trial")
+    assert list(frame["swept_leader"]) == list(frame["old_leader"]) == labels
+    assert list(frame["leader"]) == list(result.column("leader"))
+
+
+def test_labels_have_no_statistics(labels: Any) -> None:
+    result = el.sweep(el.Raft(labels), experiment=experiments.custom(first_winner), trials=2)
+    calls: list[Any] = [result.estimate, result.estimates, result.ecdf, result.slowest]
+    for call in (*calls, result.plot_ecdf, el.sweeps.Precision):
+        with pytest.raises(ValueError, match="value_counts"):
+            call("leader")
+    assert not any("leader" in name for name in [*result.to_frame(), *result.to_frame("all")])
+    with pytest.raises(ValueError, match="leader=1: must be"):
+        el.sweep(el.Raft(labels), experiment=experiments.custom(lambda _: {"leader": 1}))
 
 
 def test_watch_needs_two_different_members(labels: Any) -> None:

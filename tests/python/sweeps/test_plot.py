@@ -264,6 +264,13 @@ def test_sweep_command_does_what_python_does(file: Path, tmp_path: Path) -> None
         assert (tmp_path / picture).stat().st_size > 5000
 
 
+def test_sweep_command_names_a_violation_once_even_if_quiet(file: Path, tmp_path: Path) -> None:
+    file.write_text('protocol = "raft"\ntrials = 100\noptions.mutations = ["double_vote"]')
+    out = tmp_path / "r.parquet"
+    for arguments in ((file, "--out", out), (out,)):
+        assert call("sweep", *arguments, "--quiet").stderr.count("one_vote_per_term") == 1
+
+
 def test_sweep_command_resumes(file: Path, tmp_path: Path) -> None:
     out, journal = tmp_path / "r.parquet", tmp_path / "r.parquet.journal"
     assert call("sweep", file, "--out", out, "-q").exit_code == 0

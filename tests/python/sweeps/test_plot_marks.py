@@ -52,6 +52,7 @@ def made(columns: dict[Any, Any], measure: str = "agreed_ms") -> Sweep:
         flags = {
             "measured": np.ones(values.size, np.uint8),
             "censored": np.isnan(values).view("u1"),
+            "violated": np.zeros(values.size, np.uint8),
         }
         chunks.append([(0, {measure: values, **flags})])
     return Sweep.of_chunks(points, chunks, seed=1)

@@ -1,0 +1,116 @@
+"""A sweep's result shows its violations, its initial leaders and the measures of its experiment."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from matplotlib.figure import Figure
+
+import electionlab as el
+from electionlab.cli.sweep import table_of
+from electionlab.sweeps import Sweep
+from electionlab.sweeps.plot_text import caption
+from electionlab.types import UsageWarning
+
+X = el.experiments
+RULES = {"mutations": {"safe": [], "unsafe": ["double_vote"]}, "nodes": [3]}
+
+
+def unsafe(**options: Any) -> tuple[Sweep, str]:
+    """A sweep whose second point violates invariants, and its only warning."""
+    with pytest.warns(UsageWarning) as caught:
+        result = el.sweep(el.Raft(3), RULES, trials=100, first_trial=500, threads=1, **options)
+    (warning,) = caught
+    return result, str(warning.message)
+
+
+def elect(cluster: el.Cluster) -> dict[str, float]:
+    cluster.run_for(500)
+    return {"end_ms": cluster.now}
+
+
+@pytest.mark.parametrize("experiment", [None, X.custom(elect)], ids=repr)
+def test_one_warning_names_a_violation_also_after_resuming_and_loading(
+    experiment: Any, tmp_path: Path
+) -> None:
+    result, warning = unsafe(experiment=experiment, save=tmp_path / "journal")
+    trials = result[1]["trial"][result[1]["violated"] == 1]
+    invariant = result.cluster(1, trials[0]).violations[0]["invariant"]
+    assert result.violated == (0, trials.size)
+    for part in (f"{trials.size} of 200", invariant, f"cluster(1, {trials[0]})"):
+        assert part in warning
+    assert unsafe(experiment=experiment, save=tmp_path / "journal", resume=True)[1] == warning
+    result.to_parquet(path := tmp_path / "result.parquet")
+    with pytest.warns(UsageWarning) as caught:
+        loaded = Sweep.read_parquet(path)
+    assert [str(one.message) for one in caught] == [warning]
+    page = (loaded.at(mutations="unsafe") + loaded[0])._repr_html_()
+    assert invariant in str(page)
+    assert f"cluster(0, {trials[0]})" in str(page)
+
+
+def test_tables_estimates_and_differences_count_violations() -> None:
+    result, _ = unsafe()
+    for frame in (result.to_frame(), result.to_frame("all"), result.estimates("agreed_ms")):
+        assert tuple(frame["violated"]) == result.violated
+    with pytest.warns(UsageWarning, match=f"in b, {result.violated[1]} of 100"):
+        assert result.difference(0, 1, "agreed_ms").violated == result.violated[1]
+    for one, is_unsafe in zip(result, (False, True), strict=True):
+        for text in (repr(one), repr(one.estimate("agreed_ms")), table_of(one), caption(one)):
+            assert ("violated" in text) == is_unsafe
+
+
+@pytest.mark.slow
+def test_plots_mark_the_points_with_violations_even_without_a_title() -> None:
+    result, _ = unsafe()
+    curves, lines, heatmap = Figure().subplots(3)
+    result.plot_survival(ax=curves, title="")
+    assert ["violated" in t.get_text() for t in curves.get_legend().get_texts()[:2]] == [
+        False,
+        True,
+    ]
+    result.plot_lines("mutations", ax=lines, title="")
+    result.plot_heatmap("mutations", "nodes", ax=heatmap, title="")
+    for ax in (lines, heatmap):
+        (mark,) = (line for line in ax.lines if line.get_gid() == "violated")
+        assert list(mark.get_xdata().round()) == [1]
+
+
+DOWNTIMES = "no_leader no_connected_leader split_brain"
+ISOLATION = [(100, el.actions.isolate("leader"))]
+
+
+@pytest.mark.parametrize(
+    ("experiment", "shown", "main"),
+    [
+        (X.leader_crash(), "elected agreed", "agreed"),
+        (X.cold_start(until="elected"), "elected", "elected"),
+        (X.leader_crash(until="committed"), "elected committed", "committed"),
+        (X.partition(), "elected agreed split_brain", "agreed"),
+        (X.pause(), "elected agreed split_brain", "agreed"),
+        (X.rolling_restart(), "no_leader no_agreed_leader", "no_leader"),
+        (X.rolling_restart(until="committed"), "no_commit no_leader no_agreed_leader", "no_commit"),
+        (X.schedule(ISOLATION, leader=1, measure_from=0), f"elected agreed {DOWNTIMES}", "agreed"),
+        (X.schedule([(9, el.actions.crash(2))], leader=1, measure_from=0), DOWNTIMES, "no_leader"),
+        (X.schedule([], leader=1, until="horizon", horizon_ms=500), DOWNTIMES, "no_leader"),
+    ],
+    ids=str,
+)
+def test_the_default_measures_suit_the_experiment(experiment: Any, shown: str, main: str) -> None:
+    result = el.sweep(el.RaftLog(3), experiment=experiment, trials=5, threads=1)
+    medians = [name for name in result.to_frame().columns if name.endswith("_p50_ms")]
+    assert medians == [f"{name}_p50_ms" for name in shown.split()]
+    assert result._measure_or_main(None) == f"{main}_ms"
+
+
+def test_a_result_says_where_the_initial_leader_rotates(tmp_path: Path) -> None:
+    far = el.Network(links={("a", "b"): el.Link(one_way_delay_ms=20)})
+    over = {"network": {"equal": el.Network(), "unequal": far}}
+    el.sweep(el.Raft(["a", "b", "c"]), over, trials=3).to_parquet(path := tmp_path / "r.parquet")
+    result = Sweep.read_parquet(path)
+    assert list(result[1]["old_leader"]) == ["a", "b", "c"]
+    for describe in (repr, table_of, caption):
+        assert "a, b and c at 1 point" in describe(result)
+        assert "rotates" not in describe(result[0])
