@@ -274,7 +274,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     }
     counts_.effective[kind] += effective ? 1 : 0;
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
-        update_connectivity();
+        monitor_.on_links(cluster_state());
+        view_changed_ = true;
     }
     // Tell the monitor about the fault, unless the action is `restart` or `resume`. These two
     // actions can change the leader immediately, so they have already told the monitor. The monitor
@@ -418,8 +419,15 @@ void Simulation::run_plan(int number) {
         };
         return quorums_->has_quorum(stays_up, monitor_.configuration());
     };
-    if (takes_down && (plan.plan.keeps_quorum ? !leaves_quorum()
-                                              : monitor_.live_members() <= plan.plan.keep_up)) {
+    const auto live_members = [&] {
+        NodeId live = monitor_.live_members();
+        for (NodeId node = 1; !monitor_.configuration().empty() && node <= members_; ++node) {
+            live -= slots_[node - 1].up && !slots_[node - 1].paused && !monitor_.is_member(node);
+        }
+        return live;
+    };
+    if (takes_down &&
+        (plan.plan.keeps_quorum ? !leaves_quorum() : live_members() <= plan.plan.keep_up)) {
         return skip_action(action.kind, no_node,
                            "[skipped_too_few_up] is skipped because too few members are up");
     }

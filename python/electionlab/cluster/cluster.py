@@ -173,7 +173,7 @@ class Cluster(Interventions, _core.Cluster):
             ``{2: {"pre_vote": True}}``. `set_options` changes them later.
         write_mode: What a node does during a durable write. With "blocking" it handles no events.
             With "pipelined" it handles events but holds back its outgoing messages.
-        initial_leader: Start as if every node had just heard from this leader (a warm start). By
+        initial_leader: Start as a running cluster in which this node leads (a warm start). By
             default the cluster starts without a leader.
         actions: Actions to apply at the start, such as faults scheduled with `at`, `when` or
             `at_random`.
@@ -233,6 +233,12 @@ class Cluster(Interventions, _core.Cluster):
         for action in config["actions"]:
             for surprise in surprises(self, action, now=False):
                 warn_direct_caller(surprise)
+        self._start_warm(config)
+
+    def _start_warm(self, config: Mapping[str, Any]) -> None:
+        """Runs the events of time 0 if the cluster has an initial leader, so that it leads."""
+        if config.get("initial_leader") is not None:
+            self.run(0)
 
     def _start(
         self, protocol: Protocol | UserProtocol, config: dict[str, Any], record: bool
@@ -555,7 +561,7 @@ class Cluster(Interventions, _core.Cluster):
 
     def _nodes_not_following(self, leader: Label) -> list[Label]:
         """Returns the live nodes, services apart, that do not follow ``leader``."""
-        views = ((node, *self.view(node)) for node in self.labels[: self.members])
+        views = ((node, *self.view(node)) for node in self.labels[: self.protocol.nodes])
         absent = ("down", "paused")
         return [node for node, role, its, _ in views if role not in absent and its != leader]
 
@@ -793,7 +799,7 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run has no such event, or is not recorded.
         """
-        super().seek(whole_number("event", event, 0, self.last_event))
+        super().seek(whole_number("event", event, 0, self._last_event))
         self._last_action = None
 
     def peek(self, action: Mapping[str, Any] | PendingEvent | None = None) -> list[str]:
@@ -912,7 +918,7 @@ class Cluster(Interventions, _core.Cluster):
         return cast("Self", replay.load_cluster(path, protocol=protocol, cluster_type=cls))
 
     def __reduce__(self) -> tuple[Any, ...]:
-        if not self.records:
+        if not self._records:
             raise ValueError("a cluster with record=False cannot be pickled")
         made_by = (self._recipe(), self.protocol, self.fingerprint)
         return type(self)._from_pickle, made_by, self._own_attributes() or None
@@ -993,7 +999,7 @@ class Cluster(Interventions, _core.Cluster):
         Raises:
             ValueError: The run is not recorded.
         """
-        if not self.records:
+        if not self._records:
             raise ValueError("trace: a cluster with record=False has no trace")
         about = {
             "messages": {name: [] for name in self.protocol._names("messages")}
@@ -1006,7 +1012,7 @@ class Cluster(Interventions, _core.Cluster):
             "timers": self.protocol._names("timers")
             if isinstance(self.protocol, UserProtocol)
             else list(self.protocol.about["timers"]),
-            "actors": self.actors,
+            "actors": len(self.labels),
             "services": [self.actor_kind(node) for node in self.labels[self.protocol.nodes :]],
             "labels": self.labels,
             "object": self.protocol,
@@ -1158,7 +1164,7 @@ class Cluster(Interventions, _core.Cluster):
 
         return (
             f"<div><b>{html.escape(repr(self))}</b><br>{plot.cluster_html(self)}"
-            f"<details><summary>{self.actors:,} nodes</summary>"
+            f"<details><summary>{len(self.labels):,} nodes</summary>"
             f"{self.nodes._repr_html_()}</details></div>"
         )
 
