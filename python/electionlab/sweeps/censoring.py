@@ -24,7 +24,7 @@ _ONLY_IN_FAILOVERS = ("detection_ms", "followed_ms")
 
 
 def lower_bounds(
-    measure: str, values: Array, flagged: Array | None, experiment: Mapping[str, Any]
+    measure: str, values: Array, flagged: Array | None, definition: Mapping[str, Any]
 ) -> tuple[Array, Array | None]:
     """Returns a measure's values, and a mask of those that are only lower bounds.
 
@@ -36,8 +36,9 @@ def lower_bounds(
         measure: The name of the measure.
         values: Its value in each measured trial.
         flagged: Which of these trials have the flag ``censored``, or None if none has.
-        experiment: The experiment of `Point.definition`.
+        definition: The point's `Point.definition`.
     """
+    experiment = definition.get("experiment", {})
     if measure in FLAGS or measure == "from_ms":
         return values, None
     if "function" in experiment:
@@ -53,6 +54,7 @@ def lower_bounds(
         return values, flagged
     until = experiment.get("until")
     from_start = experiment.get("from") == -1 and not experiment.get("moments")
+    from_start = from_start and definition["config"].get("initial_leader") is None
     if measure not in _AWAITED_STAGES.get(str(until), ()):
         return values, None
     if from_start and measure in _ONLY_IN_FAILOVERS:

@@ -529,8 +529,7 @@ class Sweep:
         flagged = None
         if self._flag_counts["censored"][point]:
             flagged = self._column("censored", point, measured=True) == 1
-        experiment = self.points[point].definition.get("experiment", {})
-        return lower_bounds(measure, values, flagged, experiment)
+        return lower_bounds(measure, values, flagged, self.points[point].definition)
 
     def _estimate(self, measure: str, statistic: Statistic, *points: int) -> Estimate:
         """Estimates a statistic from the pooled trials of some points, and issues no warning."""
@@ -1012,9 +1011,8 @@ class Sweep:
                     raise ValueError(f"it has no column {flag!r}")
             for point in points:
                 # A damaged experiment must fail here, and not in a later estimate.
-                experiment = point.definition.get("experiment", {})
                 for name in columns:
-                    lower_bounds(name, np.full(1, np.nan), np.ones(1, bool), experiment)
+                    lower_bounds(name, np.full(1, np.nan), np.ones(1, bool), point.definition)
             chunks: list[list[tuple[int, Columns]]] = [[] for _ in points]
             if numbers.size:
                 breaks = (np.diff(numbers, prepend=-1) != 0) | (np.diff(trials, prepend=-2) != 1)
