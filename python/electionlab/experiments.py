@@ -112,7 +112,8 @@ def _possible_leaders(protocol: Any, config: Mapping[str, Any]) -> Iterator[Labe
     # Bully's nodes ignore the heartbeats of a lower node, so only the highest can stay the leader.
     for node in protocol.labels[:: -1 if _built_in_name(protocol) == "bully" else 1]:
         try:
-            setup = {"initial_leader": node, "options": config.get("options", {}), "seed": 0}
+            setup = {name: config[name] for name in ("nodes", "options") if name in config}
+            setup |= {"initial_leader": node, "seed": 0}
             Cluster.__new__(Cluster)._start(protocol, setup, record=False)
         except ValueError as error:
             refusals.append(error)
@@ -203,12 +204,14 @@ def _own_interval(protocol: Any) -> float:
 
 
 def _all_phases(protocol: Any, interval_ms: float, *, leader_lives: bool) -> tuple[int, int]:
-    """Returns how many heartbeat intervals to wait, and how many then cover all phases of timers."""
+    """Returns how many heartbeat intervals to wait, and how many then cover all timers' phases."""
     options = protocol.options if isinstance(protocol, Protocol) else {}
 
     def cycle(period_ms: float) -> int:
-        ratio = Fraction(period_ms / interval_ms if interval_ms else 1)
-        return max(1, ratio.limit_denominator(12).numerator)
+        if not (period_ms and interval_ms):
+            return 1
+        most = max(24, math.ceil(period_ms / interval_ms))
+        return Fraction(interval_ms / period_ms).limit_denominator(most).denominator
 
     name = _built_in_name(protocol)
     if name == "zab":
@@ -435,8 +438,10 @@ class WithLeader(Experiment):
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms, any_phase=any_phase)
         wait, intervals = self.after_heartbeats, 1
         if wait is None:
-            wait, cycle = _all_phases(protocol, interval, leader_lives=self.kind == "partition")
-            intervals = cycle if any_phase else 1
+            lives = self.kind == "partition"
+            wait, intervals = (
+                _all_phases(protocol, interval, leader_lives=lives) if any_phase else (1, 1)
+            )
             # The heartbeat of time 0 cannot be cut or lost, so it must no longer matter.
             # `experiment` in debugger/web/playground.js does the same.
             delay_ms, loss = worst_link(config.get("network", {}))

@@ -250,6 +250,14 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
     config.options = scope.options.read(in.take("options"));
     if (const Value& leader = in.take("initial_leader"); !leader.is_null()) {
         config.initial_leader = config.labels.read(leader, members, "initial_leader");
+        for (NodeId node = 1; node <= scope.actors; ++node) {
+            if ((node == config.initial_leader || node > members) &&
+                !config.node(node).start.is_zero()) {
+                invalid("initial_leader", show(leader),
+                        "leads from time 0, so start_ms must be 0 for node " +
+                            config.labels.text(node) + "; or start without a leader");
+            }
+        }
     }
     if (const Value& actions = in.take("actions"); !actions.is_null()) {
         const auto* list = actions.get_if<Value::List>();

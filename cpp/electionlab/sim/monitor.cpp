@@ -39,8 +39,8 @@ void Monitor::reset(NodeId members, Checks checks, const Quorums* quorums) {
     acting_.clear();
     candidates_ = 0;
     live_ = 0;
-    last_leader_ = no_node;
-    last_leaders_epoch_ = 0;
+    last_incumbent_ = no_node;
+    incumbent_elected_in_ = last_fault_step_ = 0;
     gave_up_ = false;
     last_contested_epoch_ = 0;
     forgotten_ = std::numeric_limits<Epoch>::min();
@@ -49,7 +49,6 @@ void Monitor::reset(NodeId members, Checks checks, const Quorums* quorums) {
     last_fault_ = {};
     agreed_since_ = {};
     undetected_ = false;
-    fault_since_change_ = false;
     agreed_ = false;
     majority_ = connected_ = false;
     counted_to_ = {};
@@ -227,6 +226,15 @@ void Monitor::choose_incumbent(const ClusterState& state, NodeId elected) {
         next = best_leader(state, true);
     }
     if (next != no_node) {
+        if (last_incumbent_ != no_node && next != last_incumbent_) {
+            ++measures_.leader_changes;
+            measures_.unexplained_changes += last_fault_step_ > incumbent_elected_in_ ? 0 : 1;
+            measures_.false_elections +=
+                !gave_up_ && elected_in(next) > incumbent_elected_in_ ? 1 : 0;
+        }
+        last_incumbent_ = next;
+        incumbent_elected_in_ = elected_in(next);
+        gave_up_ = false;
         incumbents_epoch_ = state.views[next - 1].epoch;
         if (Failover& last = elections_.back(); incumbent_ == no_node) {
             last.detected = std::min(last.detected, state.now);
@@ -241,28 +249,31 @@ void Monitor::choose_incumbent(const ClusterState& state, NodeId elected) {
 }
 
 void Monitor::update(const ClusterState& state, NodeId elected) {
-    const Instant now = state.now;
-    advance(now);
+    advance(state.now);
     choose_incumbent(state, elected);
+    connected_ = false;
+    for (const NodeId node : acting_) {
+        connected_ = connected_ || reaches_quorum(node, state);
+    }
+    update_agreement(state);
+}
+
+void Monitor::update_agreement(const ClusterState& state) {
+    const Instant now = state.now;
     const bool is_alone = acting_.size() == 1, agreed_before = agreed_;
     agreed_ = is_alone && is_followed_by_all(acting_.front(), state.views);
     if (agreed_ && !agreed_before) {
         agreed_since_ = now;
         measures_.first_agreement = std::min(measures_.first_agreement, now);
     }
-    bool majority = false, connected = false;
-    for (const NodeId node : acting_) {
-        majority = majority || is_followed(node, state.views);
-        connected = connected || reaches_quorum(node, state);
-    }
-    majority_ = majority;
-    connected_ = connected;
+    const auto followed = [&](NodeId node) { return is_followed(node, state.views); };
+    majority_ = is_alone ? followed(acting_.front()) : std::ranges::any_of(acting_, followed);
     if (incumbent_ == no_node) {
         incumbent_is_agreed_ = false;
         return;
     }
     Failover& last = elections_.back();
-    if (majority && (is_alone || is_followed(incumbent_, state.views))) {
+    if (majority_ && (is_alone || followed(incumbent_))) {
         last.followed = std::min(last.followed, now);
     }
     incumbent_is_agreed_ =
@@ -293,7 +304,7 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, st
     }
     candidates_ += after.role == Role::candidate ? 1 : 0;
     candidates_ -= before.role == Role::candidate ? 1 : 0;
-    if (after.role == Role::candidate && before.role != Role::paused &&
+    if (after.role == Role::candidate && !after.resumes(before) &&
         (before.role != Role::candidate || after.epoch > before.epoch)) {
         note_candidacy(after.epoch);
         if (undetected_) {
@@ -304,9 +315,13 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, st
     if (after.leads() && (!before.leads() || before.epoch != after.epoch)) {
         begin_leadership(node, before, after, state.now, step);
         elected = after.resumes(before) ? no_node : node;
+        if (undetected_ && before.role == Role::follower &&
+            before.leader == elections_.back().leader) {
+            note_detection(node, state);
+        }
     }
-    if (node == last_leader_ && !after.leads()) {
-        end_leadership(node, before, after, state.views);
+    if (node == last_incumbent_ && gives_up(before, after)) {
+        gave_up_ = true;
     }
     if (before.leads() || !acting_.empty()) {
         update(state, elected);
@@ -419,44 +434,22 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
         member_info_[node].elected_in = step;
     }
     measures_.first_leader = std::min(measures_.first_leader, now);
-    if (before.role != Role::paused) {
-        measures_.false_elections +=
-            last_leader_ != no_node && node != last_leader_ && !gave_up_ ? 1 : 0;
-        set_leader(node, after.epoch);
-    } else if (!acts(last_leader_) && after.epoch >= last_leaders_epoch_) {
-        // This leader has resumed from a pause, and no other node has replaced it in the meantime.
-        set_leader(node, after.epoch);
-    }
-    fault_since_change_ = false;
     note_win(after.epoch);
 }
 
-// Records `node` as the current leader. If the previous leader was a different node, this counts as
-// a leader change.
-void Monitor::set_leader(NodeId node, Epoch epoch) {
-    if (last_leader_ != no_node && node != last_leader_) {
-        ++measures_.leader_changes;
-        measures_.unexplained_changes += fault_since_change_ ? 0 : 1;
+// Whether the last incumbent crashes or steps down by itself with this change of its view. It is
+// deposed instead if it sees a newer epoch or follows another node or, in a protocol without
+// epochs, if another node is a candidate.
+bool Monitor::gives_up(const View& before, const View& after) const {
+    if (!live(after)) {
+        return after.role == Role::down;
     }
-    last_leader_ = node;
-    last_leaders_epoch_ = epoch;
-    gave_up_ = false;
-}
-
-// Called when the most recent leader stops acting as leader. If it crashed or stepped down
-// voluntarily, sets `gave_up_`, so that the next election is not counted in `false_elections`. A
-// pause does not count as stepping down. Stepping down is involuntary if the leader saw a newer
-// epoch or, in a protocol without epochs, if another node is a candidate.
-void Monitor::end_leadership(NodeId node, const View& before, const View& after,
-                             std::span<const View> views) {
-    const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);
-    const bool unseated = after.epoch > before.epoch || (before.epoch == 0 && others > 0);
-    gave_up_ = gave_up_ || after.role == Role::down ||
-               (before.leads() && after.role != Role::paused && !unseated);
-    const NodeId other = before.leads() ? newest_leader(views) : no_node;
-    if (other != no_node && other != node && views[other - 1].epoch >= last_leaders_epoch_) {
-        set_leader(other, views[other - 1].epoch);
-    }
+    const bool led =
+        before.leads() || (before.role == Role::paused && before.leader == last_incumbent_);
+    const NodeId rivals = candidates_ - (after.role == Role::candidate ? 1 : 0);
+    const bool is_deposed = after.epoch > before.epoch || (before.epoch == 0 && rivals > 0) ||
+                            (after.leader != no_node && after.leader != last_incumbent_);
+    return led && !after.leads() && !is_deposed;
 }
 
 void Monitor::check_election_safety(NodeId node, const View& after, Instant now,

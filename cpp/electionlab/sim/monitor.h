@@ -77,8 +77,8 @@ struct Measures {
     Duration no_connected_leader{};
     Duration split_brain{};           ///< time with two or more acting leaders
     std::int64_t leaderships = 0;     ///< how many times a node began to act as leader
-    std::int64_t leader_changes = 0;  ///< how many times leadership moved to a different node
-    /// The number of leader changes with no fault and no request since the previous change.
+    std::int64_t leader_changes = 0;  ///< how many times a different node became the incumbent
+    /// The number of leader changes with no fault and no request since the old leader's election.
     std::int64_t unexplained_changes = 0;
     /// How many times a leader was replaced although it had not crashed or stepped down by itself.
     std::int64_t false_elections = 0;
@@ -120,7 +120,9 @@ class Monitor {
         if (before.role != after.role || after.role != Role::follower) {
             return change_role(node, before, after, step, state);
         }
-        if (!acting_.empty()) {
+        if (incumbent_ != no_node) {
+            update_agreement(state);
+        } else if (!acting_.empty()) {
             update(state);
         }
         if (undetected_ && before.leader == elections_.back().leader &&
@@ -150,8 +152,8 @@ class Monitor {
     }
     /// Records a fault, a repair or a request such as a leadership transfer. It may explain the
     /// next leader change, so that change is not counted in `unexplained_changes`.
-    void on_fault(Instant now) {
-        fault_since_change_ = true;
+    void on_fault(Instant now, std::int64_t step) {
+        last_fault_step_ = step;
         last_fault_ = now;
     }
     /// Adds the time that has passed up to `now` to the measured durations, such as `no_leader`.
@@ -259,9 +261,7 @@ class Monitor {
     [[nodiscard]] bool acts(NodeId node) const {
         return std::binary_search(acting_.begin(), acting_.end(), node);
     }
-    void set_leader(NodeId node, Epoch epoch);
-    void end_leadership(NodeId node, const View& before, const View& after,
-                        std::span<const View> views);
+    [[nodiscard]] bool gives_up(const View& before, const View& after) const;
     void note_candidacy(Epoch epoch);
     void note_detection(NodeId node, const ClusterState& state);
     EL_COLD void note_loss(const ClusterState& state);
@@ -272,6 +272,7 @@ class Monitor {
     }
     EpochRecord* find_record(Epoch epoch);
     EL_COLD NodeId best_leader(const ClusterState& state, bool as_incumbent) const;
+    void update_agreement(const ClusterState& state);
     EL_HOT void choose_incumbent(const ClusterState& state, NodeId elected);
     EL_HOT bool reaches_quorum(NodeId node, const ClusterState& state) const {
         return by_name_ || has_closed_links_ ? reaches_quorum_by_name(node, state)
@@ -314,9 +315,9 @@ class Monitor {
     NodeId candidates_ = 0;      // the number of members that are candidates
     NodeId live_ = 0;
     NodeId begun_ = 0;  // the number of members with `has_begun` set
-    NodeId last_leader_ = no_node;
-    Epoch last_leaders_epoch_ = 0;
-    // Whether the most recent leader crashed or stepped down by itself.
+    NodeId last_incumbent_ = no_node;
+    std::int64_t incumbent_elected_in_ = 0;
+    // Whether the last incumbent crashed or stepped down by itself.
     bool gave_up_ = false;
     CopiedList<EpochRecord> epochs_;  // sorted by epoch
     Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
@@ -326,9 +327,9 @@ class Monitor {
     std::int64_t failures_open_ = 0;
     std::int64_t candidacies_before_loss_ = 0;
     Instant last_fault_;
+    std::int64_t last_fault_step_ = 0;
     Instant agreed_since_;
     bool undetected_ = false;  // whether the last failover has not been detected yet
-    bool fault_since_change_ = false;
     bool agreed_ = false;
     bool majority_ = false;
     bool connected_ = false;

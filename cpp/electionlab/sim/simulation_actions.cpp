@@ -273,16 +273,14 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
         }
     }
     counts_.effective[kind] += effective ? 1 : 0;
-    if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
-        monitor_.on_links(cluster_state());
-        view_changed_ = true;
-    }
-    // Tell the monitor about the fault, unless the action is `restart` or `resume`. These two
-    // actions can change the leader immediately, so they have already told the monitor. The monitor
-    // must learn of a fault before it sees the resulting leader change.
-    if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
-        action.kind != ActionKind::resume) {
-        monitor_.on_fault(now_);
+    // The monitor must learn of a fault before it sees the resulting leader change. So the actions
+    // that stop or start a node have already told it.
+    if (effective && action.kind >= ActionKind::partition && action.kind < ActionKind::deliver) {
+        monitor_.on_fault(now_, step_);
+        if (action.kind <= ActionKind::set_link) {
+            monitor_.on_links(cluster_state());
+            view_changed_ = true;
+        }
     }
     if (effective && action.repair_after) {
         repair(action, node, *action.repair_after);

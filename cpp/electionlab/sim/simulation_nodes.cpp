@@ -50,15 +50,18 @@ bool Simulation::is_starting_warm() {
 // time 0 are not simulated, but a timer that they would restart must wait for their arrival. The
 // first gap between heartbeats would otherwise be too long by the link's delay.
 Duration Simulation::warm_start_lag(NodeId node, std::uint32_t timer, NodeId about) const {
-    // The timers of leases and sessions count from a request, so a lag would make them unsafe.
-    if (node > members_ || !quorums_->services().empty()) {
-        return {};
-    }
     const auto delay = [&](NodeId from, NodeId to) {
         return from == to
                    ? Duration{}
                    : network_.link(from, to).delay.median() + node_config(to).processing.median();
     };
+    const bool awaits_reply = description_->timers[timer] == description_->about.reply_timer;
+    if (const auto services = quorums_->services(); node > members_ || !services.empty()) {
+        // The other timers of leases and sessions count from a request, so a lag would be unsafe.
+        return awaits_reply && node <= members_
+                   ? delay(node, services[0]) + delay(services[0], node)
+                   : Duration{};
+    }
     if (about != no_node) {
         return delay(about, node);
     }
@@ -72,7 +75,7 @@ Duration Simulation::warm_start_lag(NodeId node, std::uint32_t timer, NodeId abo
                                                                     : delay(initial_leader_, node);
     }
     Duration round_trip{};
-    if (description_->timers[timer] == description_->about.quorum_timer) {
+    if (awaits_reply) {
         for (NodeId other = 1; other <= members_; ++other) {
             round_trip = std::max(round_trip, delay(node, other) + delay(other, node));
         }
@@ -284,7 +287,7 @@ void Simulation::handle_command(NodeId node, const Action& action) {
                                        action.fields, emptied_effects(slot));
     // The monitor must learn of the request before it sees the resulting leader change.
     if (effects_->take_expected_change() || (node <= members_ && last_.view != views_[node - 1])) {
-        monitor_.on_fault(now_);
+        monitor_.on_fault(now_, step_);
     }
     if (trace_) {
         add_notes(node, effects_->notes());
@@ -297,6 +300,7 @@ bool Simulation::crash(NodeId node) {
     if (!slot.up && slot.started) {
         return false;
     }
+    monitor_.on_fault(now_, step_);
     ++slot.incarnation;
     slot.paused = false;
     // Clear the node's inbox. If `slot.plain` is true, the inbox is already empty.
@@ -368,7 +372,7 @@ bool Simulation::restart(NodeId node, bool lose_disk) {
         copy_disk(stable_of(slot), cell_of(slot));
     }
     slot.up = true;
-    monitor_.on_fault(now_);
+    monitor_.on_fault(now_, step_);
     handle_restart(node);
     return true;
 }
@@ -380,6 +384,7 @@ bool Simulation::pause(NodeId node) {
     if (slot.paused || (!slot.up && slot.started)) {
         return false;
     }
+    monitor_.on_fault(now_, step_);
     slot.paused = true;
     ++slot.pauses;
     cancel_wakeup(node);
@@ -408,8 +413,8 @@ bool Simulation::resume(NodeId node) {
     }
     slot.paused = false;
     refresh_plain(node);
+    monitor_.on_fault(now_, step_);
     if (slot.up) {
-        monitor_.on_fault(now_);
         change_view(node, current_view(node));
         // No handler runs here, but a history must see that an old leader acts as leader again.
         if (has_.history) {

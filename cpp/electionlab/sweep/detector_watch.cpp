@@ -73,6 +73,7 @@ DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWat
         dead.run(at + experiment.horizon);
         table.detection_ms.push_back(dead.suspects ? (dead.since - at).to_ms()
                                                    : std::numeric_limits<double>::quiet_NaN());
+        table.violated.push_back(cluster->monitor().violations().empty() ? 0 : 1);
     }
     return table;
 }

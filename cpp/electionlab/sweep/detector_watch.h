@@ -48,6 +48,7 @@ struct DetectorTable {
     /// again. The value is 0 if this suspicion began before the crash. It is NaN if the watcher
     /// still trusts the node when the trial ends.
     std::vector<double> detection_ms;
+    std::vector<std::uint8_t> violated;  ///< 1 if an invariant was violated
 };
 
 /// A function that creates a new cluster, at time 0, for the trial with the given number.

@@ -231,15 +231,13 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Failover* const end = all.data() + all.size();
     const Failover* first = baseline_.measured ? first_failover() : nullptr;
     const Instant since = first != nullptr ? first->lost : baseline_.from;
-    table.old_leader[row] =
-        static_cast<std::int64_t>(first != nullptr ? first->leader : baseline_.incumbent);
-    table.leader[row] =
-        static_cast<std::int64_t>(monitor.incumbent() != no_node ? simulation_.leader() : no_node);
+    table.leader[row] = monitor.incumbent() != no_node ? simulation_.leader() : no_node;
     bool is_first_election = false;
     if (first == nullptr) {
         first = baseline_.was_agreed || !baseline_.measured ? end : &all[baseline_.elections - 1];
         is_first_election = first == all.data();
     }
+    table.old_leader[row] = first == end || is_first_election ? baseline_.incumbent : first->leader;
     // Later failovers are searched too, because the successor may fail before a stage is reached.
     const auto stage = [&](Instant Failover::* of) {
         for (const Failover* each = first; each != end; ++each) {

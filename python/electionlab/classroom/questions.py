@@ -132,7 +132,7 @@ class _TimeoutCauses:
         timers = self._timers[event.node]
         if event.kind == "timer":
             name = event.timer if event.peer is None else f"{event.timer} about {event.peer}"
-            self._event_that_set_timer[event.step] = timers[name][1]
+            self._event_that_set_timer[event.step] = timers.get(name, (0, 0))[1]
         for name, due_ms in self._cluster.node(event.node).timers_due_ms.items():
             if name not in timers or timers[name][0] != due_ms:
                 timers[name] = due_ms, event.step

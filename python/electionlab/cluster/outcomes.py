@@ -262,7 +262,7 @@ class Failover:
     reached. docs/reference/measures.md defines them.
 
     Attributes:
-        lost_ms: When the leader stopped acting or was cut off from its quorum, in ms since the start.
+        lost_ms: When the leader stopped acting or was cut off, in ms since the start.
         leader: The leader that was lost.
         by_fault: True if it crashed, was paused or was cut off, and False if it stepped down.
         successor: The next leader, or None if there is none yet. It is the old leader if that

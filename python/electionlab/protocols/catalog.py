@@ -314,7 +314,7 @@ _PYTHON_TYPES = {
 
 
 def _python_type(option: dict[str, Any]) -> str:
-    if option.get("per_node"):
+    if option["per_node"]:
         return "Sequence[Any] | Mapping[Any, Any]"
     is_policy = option["name"] == "timeout_policy"
     return "str | TimeoutPolicy" if is_policy else _PYTHON_TYPES[option["type"]]

@@ -89,12 +89,13 @@ class Work:
             trials=trials,
             **self.experiment["watch"],
         )
+        violated = table.pop("violated")
         unseen = np.isnan(table["detection_ms"]).astype("uint8")
         return {
             **table,
             "measured": np.ones_like(unseen),
             "censored": unseen,
-            "violated": np.zeros_like(unseen),
+            "violated": violated,
         }
 
     def cluster(

@@ -855,7 +855,7 @@ class Sweep:
             names += ["no_leader_ms", "no_connected_leader_ms", "split_brain_ms"]
             seen = [n for n in names if not np.isnan(self._measured_values(n, number)[0]).all()]
             return seen or names
-        return [*names, "split_brain_ms"] if kind in ("partition", "pause") else names
+        return [*names, "split_brain_ms"] if kind == "partition" else names
 
     def _measure_or_main(self, measure: str | None) -> str:
         """Returns ``measure``, or for None the most telling of the default measures."""

@@ -201,7 +201,7 @@ TEST_CASE("measures: a leader change without a fault counts as unexplained", "[s
     CHECK(t.monitor.measures().leader_changes == 1);
     CHECK(t.monitor.measures().unexplained_changes == 1);
     CHECK_FALSE(t.monitor.failovers()[0].by_fault);
-    t.monitor.on_fault(Instant{} + ms(35));
+    t.monitor.on_fault(Instant{} + ms(35), ++t.step);
     t.set_view(40, 2, Role::down, no_node, 0);
     t.set_view(50, 3, Role::leader, 3, 3);
     CHECK(t.monitor.measures().unexplained_changes == 1);
@@ -365,12 +365,12 @@ TEST_CASE("measures: recovery is counted from the last fault to the agreement th
     t.set_view(14, 2, Role::follower, 3, 1);
     CHECK(t.monitor.recovery() == ms(14));  // without a fault, it counts from the start
     t.set_view(50, 3, Role::down, no_node, 0);
-    t.monitor.on_fault(Instant{} + ms(50));
+    t.monitor.on_fault(Instant{} + ms(50), ++t.step);
     CHECK(t.monitor.recovery() == std::nullopt);
     t.set_view(60, 2, Role::leader, 2, 2);
     t.set_view(65, 1, Role::follower, 2, 2);
     CHECK(t.monitor.recovery() == ms(15));
-    t.monitor.on_fault(Instant{} + ms(80));  // a fault without effect so far
+    t.monitor.on_fault(Instant{} + ms(80), ++t.step);  // a fault without effect so far
     CHECK(t.monitor.recovery() == ms(0));
     t.set_view(90, 1, Role::candidate, no_node, 3);  // now the fault has an effect
     CHECK(t.monitor.recovery() == std::nullopt);
@@ -422,7 +422,7 @@ TEST_CASE("measures: two leaders of one epoch are a violation, whenever they led
     CHECK(t.monitor.violations()[0].epoch == 4);
     t.set_view(40, 3, Role::leader, 3, 5);  // leaders of different epochs may overlap
     CHECK(t.monitor.violations().size() == 1);
-    CHECK(t.monitor.leader(t.views) == 3);
+    CHECK(t.monitor.newest_leader(t.views) == 3);
 }
 
 TEST_CASE("measures: the leader's share of the traffic counts sent and received messages",

@@ -221,7 +221,7 @@ def test_submissions_can_be_files_or_folders(tmp_path: Path) -> None:
     ann, bob, carl = el.classroom.grade(tmp_path, "two_leaders")
     assert (ann.who, bob.who, carl.who) == ("ann/run", "bob/run", "carl")
     assert (ann.same_as, bob.same_as, carl.same_as) == (("bob/run",), ("ann/run",), ())
-    assert ann.hint == "all 479 rows match those of bob/run; they may follow one example"
+    assert ann.hint == "all 472 rows match those of bob/run; they may follow one example"
     assert (ann.passed, carl.passed) == (True, False)
     frame = el.classroom.grades_frame([ann, bob, carl])
     assert frame["passed"].tolist() == [True, True, False]

@@ -445,7 +445,6 @@ def test_targets_can_be_named_by_role() -> None:
 
 def test_initial_leader_write_mode_and_start_time_take_effect() -> None:
     warm = el.Cluster(el.Raft(3), initial_leader=2, seed=1)
-    warm.run(max_events=3)
     assert warm.leader == 2
     assert warm.run_until_leader(agreed=True).at_ms == 0.0
     late = el.Cluster(el.Raft(3), machines={3: el.Machine(start_ms=700)}, seed=1)

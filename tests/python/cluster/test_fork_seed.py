@@ -15,8 +15,8 @@ FORKS = 300
 
 
 def without_leader(protocol: Any, *, record: bool = False, **more: Any) -> el.Cluster:
+    more.setdefault("network", el.Network(one_way_delay_ms=0))  # so that the timers start at 0
     cluster = el.Cluster(protocol, initial_leader=1, seed=5, record=record, **more)
-    cluster.run(0)
     cluster.isolate(2)
     cluster.crash(1)
     return cluster

@@ -40,8 +40,8 @@ def smallest_quorums(cluster: el.Cluster) -> list[str]:
 
 
 def sides(protocol: Any, **parameters: Any) -> Any:
-    experiment = el.experiments.partition(heartbeat_interval_ms=50, **parameters)
-    return experiment.moments(protocol)[0][1]["groups"]
+    experiment = el.experiments.partition(**{"leader": "first", **parameters})
+    return experiment.engine_form(protocol, {})["moments"][0]["action"]["groups"]
 
 
 # --- has_quorum -----------------------------------------------------------------------------------
@@ -244,7 +244,7 @@ def test_the_partition_experiment_splits_the_brain_of_three_voters(protocol: Any
 )
 def test_an_experiment_starts_with_the_first_node_that_may_lead(protocol: Any) -> None:
     for experiment in ("leader_crash", "pause", "partition", "rolling_restart"):
-        assert getattr(el.experiments, experiment)().initial_leader(protocol) == 2
+        assert getattr(el.experiments, experiment)().initial_leaders(protocol, {})[0] == 2
 
 
 @pytest.mark.slow
@@ -415,8 +415,8 @@ def test_quorums_are_given_in_labels(labels: list[Any]) -> None:
     cluster = warm(protocol, leader=second)
     assert cluster.has_quorum([second, third])
     assert not cluster.has_quorum([first, second])
-    assert el.experiments.leader_crash().initial_leader(protocol) == second
-    assert el.experiments.leader_crash(leader=third).initial_leader(protocol) == third
+    assert el.experiments.leader_crash().initial_leaders(protocol, {})[0] == second
+    assert el.experiments.leader_crash(leader=third).initial_leaders(protocol, {})[0] == third
     assert sides(protocol) == [[second], [first, third, fourth]]
     assert sides(el.Lease(labels))[1] == [second, third, fourth, "lease manager"]
     with pytest.raises(ValueError, match="leader=99: must be one of the nodes"):

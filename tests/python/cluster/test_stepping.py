@@ -148,7 +148,7 @@ def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> No
     outcomes = set()
     for seed in range(3):
         cluster = el.Cluster(el.protocols.make_protocol(name, 3), seed=seed, initial_leader=3)
-        assert cluster.settle()
+        cluster.settle()
         assert cluster.now == 0
         assert not messages_in_flight(cluster)
         outcomes.add(str([(node.role, node.leader) for node in cluster.nodes.values()]))

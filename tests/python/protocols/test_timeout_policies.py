@@ -86,7 +86,8 @@ def test_each_attempt_has_its_timeout_until_a_leader_is_heard(make: Any, pre_vot
     attempts = [(20, 20), (40, 40), (70, 70)]
     own = {3: {"election_timeout_ms": 200, "candidate_timeout_ms": attempts}}
     cluster = el.Cluster(make(3, pre_vote=pre_vote), options=own, initial_leader=1, seed=1)
-    assert timeouts_of(cluster, 3, 5) == [200, 20, 40, 70, 70]
+    # The first timer starts when the heartbeat of time 0 arrives.
+    assert timeouts_of(cluster, 3, 5) == [7.5 + 200, 20, 40, 70, 70]
     cluster.heal()
     cluster.run_for(2000)
     if cluster.node(3).role == "leader":

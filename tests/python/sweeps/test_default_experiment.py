@@ -110,7 +110,7 @@ def test_a_result_names_its_experiment(tmp_path: Path) -> None:
 def test_the_default_initial_leader_would_have_stayed_the_leader(name: str) -> None:
     protocol = EVERY_PROTOCOL[name]
     if protocol.about["fails_over"]:
-        leader = el.experiments.leader_crash().initial_leader(protocol)
+        leader = el.experiments.leader_crash().initial_leaders(protocol, {})[0]
         cluster = el.Cluster(protocol, initial_leader=leader, seed=1, record=False)
         cluster.run(5000)
         assert cluster.leader == leader

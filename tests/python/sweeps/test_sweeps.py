@@ -285,7 +285,7 @@ def test_a_python_protocol_is_swept_like_any_other() -> None:
     ("engine", "python"), [(el.Raft(5), PythonRaft(5)), (el.Bully(3), PythonBully(3))], ids=repr
 )
 def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: Any) -> None:
-    leader = experiments.leader_crash().initial_leader(engine)
+    leader = experiments.leader_crash().initial_leaders(engine, {})[0]
     interval_ms = engine.options["heartbeat_interval_ms"]
     beat: dict[str, Any] = {"heartbeat_interval_ms": interval_ms, "leader": leader}
     for experiment in (
@@ -363,7 +363,7 @@ def test_experiments_are_immutable_comparable_and_validated() -> None:
         lambda: experiments.leader_crash(at=(0.5, 0.2)),
         lambda: experiments.cold_start(until="never"),
         lambda: experiments.cold_start(horizon_ms=0),
-        lambda: experiments.partition(at=(0, 1)),  # type: ignore[arg-type]
+        lambda: experiments.partition(leader=None, warm_up_ms=500),
         lambda: experiments.rolling_restart(down_ms=10, every_ms=10),
         lambda: experiments.leader_crash(leader=None),
         lambda: experiments.schedule([(1, 2)]),

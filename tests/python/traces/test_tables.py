@@ -59,7 +59,6 @@ def test_the_fates_of_messages_agree_with_the_engines_counts(seed: int) -> None:
 def test_each_fate_of_a_message_is_named(nodes: Any) -> None:
     a, b, c = el.Raft(nodes).labels
     cluster = el.Cluster(el.Raft(nodes), seed=1, initial_leader=a)
-    cluster.run(max_events=3)
 
     def heartbeats() -> list[tuple[Any, ...]]:
         table = cluster.trace.messages("Heartbeat")

@@ -117,7 +117,7 @@ def test_a_trace_survives_changes_by_editors_and_mail(
 ) -> None:
     path = tmp_path / "run.jsonl"
     path.write_bytes(change(_trace(path)))
-    assert el.Cluster.load(path).event_count == 149
+    assert el.Cluster.load(path).event_count == 148
 
 
 def test_a_truncated_compressed_file_is_refused(tmp_path: Path) -> None:

@@ -68,7 +68,8 @@ About ZkLock::about() {
                 "every change wakes all nodes; no leader while the service is down; an isolated or "
                 "paused leader may act after its session has expired",
             .epochs = true,
-            .max_nodes = 1000};
+            .max_nodes = 1000,
+            .reply_timer = "silence"};
 }
 
 View ZkLock::view(const State& s, const Context& ctx) {

@@ -52,25 +52,23 @@ const std::vector<Place>& in_order(const SharedList<std::string>& names) {
 }
 
 // Returns a node's position in the queue of znodes at the start of a run. The initial leader comes
-// first, and the other nodes follow in ascending order.
-std::int64_t place_in_queue(NodeId node, NodeId leader) {
-    return node == leader ? 0 : node < leader ? node : node - 1;
+// first, and the others follow in cyclic order, so that no label is always the successor.
+std::int64_t place_in_queue(const ContextBase& ctx) {
+    return (ctx.self + ctx.members - ctx.initial_leader) % ctx.members;
 }
-NodeId node_in_queue(std::int64_t place, NodeId leader) {
-    const auto node = static_cast<NodeId>(place);
-    return place == 0 ? leader : node < leader ? node : node + 1;
+NodeId node_in_queue(std::int64_t place, const ContextBase& ctx) {
+    return (ctx.initial_leader - 1 + static_cast<NodeId>(place)) % ctx.members + 1;
 }
-std::string warm_name(std::int64_t place, NodeId leader) {
+std::string warm_name(std::int64_t place, const ContextBase& ctx) {
     const std::string digits = std::to_string(place);
-    return guid_of(node_in_queue(place, leader), 1, 1) + std::string(10 - digits.size(), '0') +
-           digits;
+    return guid_of(node_in_queue(place, ctx), 1, 1) + std::string(10 - digits.size(), '0') + digits;
 }
-std::vector<Watch> warm_watches(std::int64_t place, NodeId leader, WatchedZnode watched) {
+std::vector<Watch> warm_watches(std::int64_t place, const ContextBase& ctx, WatchedZnode watched) {
     if (place == 0) {
         return {};
     }
     const std::int64_t target = watched == WatchedZnode::leader ? 0 : place - 1;
-    return {{WatchKind::data, path_of(warm_name(target, leader))}};
+    return {{WatchKind::data, path_of(warm_name(target, ctx))}};
 }
 
 }  // namespace
@@ -93,7 +91,8 @@ About ZkRecipe::about() {
                 "no leader while the service is down; an isolated or paused leader may act after "
                 "its session has expired",
             .epochs = true,
-            .max_nodes = 1000};
+            .max_nodes = 1000,
+            .reply_timer = "silence"};
 }
 
 View ZkRecipe::view(const State& s, const Context& ctx) {
@@ -149,13 +148,13 @@ void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effect
     }
     service.start();
     for (std::int64_t place = 0; leader != no_node && place < ctx.members; ++place) {
-        const NodeId node = node_in_queue(place, leader);
+        const NodeId node = node_in_queue(place, ctx);
         const Op znode{.kind = OpKind::create,
                        .path = path_of(guid_of(node, 1, 1)),
                        .data = "",
                        .ephemeral = true,
                        .sequential = true};
-        service.admit(node, {znode}, warm_watches(place, leader, ctx.options.watch));
+        service.admit(node, {znode}, warm_watches(place, ctx, ctx.options.watch));
     }
     apply_effects(work, effects);
     effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
@@ -165,14 +164,14 @@ void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    const std::int64_t place = place_in_queue(ctx.self, ctx.initial_leader);
+    const std::int64_t place = place_in_queue(ctx);
     ClientEffects work;
     SessionClient(m.client, ctx.options.sessions, work)
         .admitted(2 + 2 * place, 1, 1 + 2 * std::int64_t{ctx.members},
-                  warm_watches(place, ctx.initial_leader, ctx.options.watch));
+                  warm_watches(place, ctx, ctx.options.watch));
     apply_effects<Timer>(work, service_of(ctx), effects);
     m.attempts = 1;
-    m.own = warm_name(place, ctx.initial_leader);
+    m.own = warm_name(place, ctx);
     m.acts = place == 0;
     m.leader = ctx.initial_leader;
     m.epoch = 1;

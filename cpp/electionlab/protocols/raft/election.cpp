@@ -199,7 +199,7 @@ About Raft<MaxNodes>::about() {
             .epochs = true,
             .majority = true,
             .epoch_word = "term",
-            .quorum_timer = "election"};
+            .reply_timer = "election"};
 }
 
 template <std::size_t MaxNodes>
