@@ -75,6 +75,7 @@ Value describe_value(const CatalogEntry& entry) {
                                       {"type", option.type},
                                       {"default", option.default_value},
                                       {"doc", option.doc},
+                                      {"per_node", option.per_node},
                                       {"choices", texts(option.choices)}});
     }
     return Value::Dict{{"name", d.about.name},

@@ -91,8 +91,15 @@ class Protocol:
 
     def _refuse_misplaced(self, options: Mapping[str, Any]) -> None:
         """Refuses an argument of `Cluster`, and a set where the order matters."""
-        known = {option["name"] for option in self.about.get("options", ())}
+        known = {option["name"]: option["type"] for option in self.about.get("options", ())}
         for name, value in options.items():
+            is_shared = known.get(name) not in (None, "list", "quorum")
+            if is_shared and isinstance(value, Mapping) and "kind" not in value:
+                for node in filter(value.__contains__, self.labels):
+                    raise ValueError(
+                        f"{name}={value!r}: must be one value for all nodes; for single nodes, "
+                        f"pass options={ {node: {name: value[node]}} } to Cluster or sweep"
+                    )
             if name in ("seed", "network", "initial_leader", "actions") and name not in known:
                 raise ValueError(f"{name}={value!r}: belongs to Cluster(protocol, {name}=...)")
             if name in _ORDERED and isinstance(value, (set, frozenset)):
@@ -156,17 +163,37 @@ class Protocol:
     def replace(self, **changes: Any) -> Self:
         """Returns a copy with other values for ``nodes`` or for some options.
 
+        Options for single nodes, such as priorities, stay with their labels. A new graph replaces
+        the old edges.
+
         Raises:
-            ValueError: An option is unknown or out of range.
+            ValueError: An option is unknown or out of range, names a node that is not among the
+                new ``nodes``, or has no entry for one of them.
         """
         check_replacement(self.options, changes)
         nodes = changes.pop("nodes", self.nodes_as_given)
         defaults = {option["name"]: option["default"] for option in self.about["options"]}
         kept = {name: value for name, value in self.options.items() if value != defaults[name]}
+        if nodes is not self.nodes_as_given:
+            kept = self._by_label(kept)
+        if is_graph(nodes) and kept.get("topology") == "edges":
+            kept = {name: kept[name] for name in kept if name not in ("topology", "edges")}
         copy = type(self).__new__(type(self))
         vars(copy).update(vars(self))
         Protocol.__init__(copy, nodes, **{**kept, **changes})
         return copy
+
+    def _by_label(self, options: Mapping[str, Any]) -> dict[str, Any]:
+        """Returns ``options`` with a dict by label for each list that has one entry per node."""
+        labels = self.labels if isinstance(self.nodes_as_given, int) else self.nodes_as_given
+        found = dict(options)
+        for option in self.about["options"]:
+            name, value = option["name"], options.get(option["name"])
+            if value and option["per_node"]:
+                found[name] = dict(zip(labels, value, strict=True))
+            elif value and option["type"] == "quorum" and "weights" in value:
+                found[name] = value | {"weights": dict(zip(labels, value["weights"], strict=True))}
+        return found
 
     def numbered(self) -> Self:
         """Returns the same protocol on the nodes 1 to n. Node i stands for ``labels[i - 1]``."""

@@ -230,3 +230,29 @@ def test_a_protocol_in_python_sees_labels(nodes: Any) -> None:
     assert cluster.run_until_leader(agreed=True).node == max(nodes)
     assert cluster.node(min(nodes)).memory == {"best": max(nodes)}
     assert cluster.trace.replay().leader == max(nodes)
+
+
+@pytest.mark.parametrize(
+    ("cls", "options"),
+    [
+        (el.Raft, {"priorities": {1: 100, 2: 0, 3: 1}, "witnesses": [3]}),
+        (el.RaftLog, {"logs": {1: [1, 1], 2: [1], 3: []}, "terms": {1: 3, 2: 2, 3: 1}}),
+        (el.Raft, {"quorum": el.Quorum.weighted({1: 3, 2: 1, 3: 1})}),
+        (el.Zab, {"histories": {1: (1, 1, 3), 2: (1, 1, 2), 3: (1, 1, 1)}}),
+        (el.Paxos, {"values": {1: 7, 2: 8, 3: 9}, "proposers": [3, 1]}),
+        (el.ChangRoberts, {"order": [1, 3, 2], "initiators": [3]}),
+    ],
+)
+def test_options_stay_with_their_labels_when_the_nodes_change(cls: Any, options: Any) -> None:
+    protocol = cls(3, **options)
+    for nodes in ([2, 3, 1], [3, 2, 1], 3):
+        protocol = protocol.replace(nodes=nodes)
+        assert protocol == cls(nodes, **options)
+    with pytest.raises(ValueError, match="|".join(options)):
+        protocol.replace(nodes=[1, 2, 4])
+
+
+def test_a_dict_by_node_for_a_shared_option_points_to_options() -> None:
+    by_node: Any = {"bob": (150, 200)}
+    with pytest.raises(ValueError, match=r"options=\{'bob': \{'election_timeout_ms'"):
+        el.Raft(NAMES, election_timeout_ms=by_node)
