@@ -126,6 +126,10 @@ class ReplayedRun:
     def __len__(self) -> int:
         return len(self.steps)
 
+    def __bool__(self) -> bool:
+        # A run without steps is still a counterexample, in which the first state is the violation.
+        return True
+
     def __repr__(self) -> str:
         return f"<Run to {self.name} in {counted(len(self), 'step')}>"
 

@@ -19,7 +19,15 @@ from electionlab import _core
 from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
-from electionlab._util.validation import Named, meant, no_such, path_of, real_number, truth
+from electionlab._util.validation import (
+    Named,
+    meant,
+    no_such,
+    path_of,
+    real_number,
+    truth,
+    warn_direct_caller,
+)
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
@@ -70,6 +78,10 @@ class Grade:
     run: str = ""
     same_as: tuple[str, ...] = ()
     hint: str = ""
+
+    def __bool__(self) -> bool:
+        warn_direct_caller("a grade always counts as true; test .passed")
+        return True
 
     @property
     def passed(self) -> bool:

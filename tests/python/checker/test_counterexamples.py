@@ -193,3 +193,9 @@ def test_a_counterexample_of_a_python_protocol_breaks_the_invariant_in_the_simul
     assert run is not None
     assert run.cluster().violations[0]["invariant"] == run.name
     assert len(shrink(run)) == len(run)
+
+
+def test_a_counterexample_of_no_steps_is_true() -> None:
+    result = el.check(el.Omega(3), "one_leader_at_a_time", bounds=el.checker.Bounds(depth=3))
+    assert result.counterexample
+    assert len(result.counterexample) == 0

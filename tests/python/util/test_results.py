@@ -10,7 +10,9 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from electionlab.classroom.grading import Grade
 from electionlab.classroom.stories import Story
+from electionlab.studies.soak_testing.run import Soak
 from electionlab.tools.audit.run import EXAMPLE as LOGS
 from electionlab.tools.conform import EXAMPLE as TRACE
 
@@ -60,3 +62,9 @@ def test_to_html_writes_a_file_or_names_the_missing_folder(make: Any, tmp_path: 
     assert [file.name for file in tmp_path.iterdir()] == ["page.html"]
     with pytest.raises(FileNotFoundError, match="its folder does not exist"):
         result.to_html(tmp_path / "missing" / "page.html")
+
+
+@pytest.mark.parametrize("result", [el.types.Conformance, el.types.RaftTest, Grade, Soak])
+def test_the_truth_value_of_a_verdict_warns(result: type) -> None:
+    with pytest.warns(el.types.UsageWarning):
+        assert object.__new__(result)

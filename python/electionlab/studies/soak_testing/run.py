@@ -27,7 +27,13 @@ from electionlab._util import system
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.progress import CountCallback, count_progress, show_status
-from electionlab._util.validation import path_of, real_number, truth, whole_number
+from electionlab._util.validation import (
+    path_of,
+    real_number,
+    truth,
+    warn_direct_caller,
+    whole_number,
+)
 from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
 from electionlab.cluster.cluster import Cluster, make_config
@@ -335,6 +341,10 @@ class Soak:
     bound_ms: float
     failures: tuple[Failure, ...]
     limited: int = 0
+
+    def __bool__(self) -> bool:
+        warn_direct_caller("the result of a soak test always counts as true; test .broken")
+        return True
 
     @property
     def figures(self) -> dict[str, Any]:

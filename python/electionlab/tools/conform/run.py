@@ -14,7 +14,7 @@ from electionlab._util import untrusted
 from electionlab._util.call_errors import explained
 from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted, wrapped
-from electionlab._util.validation import path_of, truth, whole_number
+from electionlab._util.validation import path_of, truth, warn_direct_caller, whole_number
 from electionlab.tools.conform import liveness
 from electionlab.tools.conform.excerpt import Excerpt
 from electionlab.tools.conform.readers import etcd, native
@@ -94,6 +94,10 @@ class Conformance:
     format: str
     assumption: str = dataclasses.field(repr=False)
     _record: Record = dataclasses.field(repr=False, compare=False)
+
+    def __bool__(self) -> bool:
+        warn_direct_caller("the result of conform always counts as true; test .verdict")
+        return True
 
     def to_dict(self) -> dict[str, Any]:
         """Returns the attributes as a dictionary, as ``--json`` prints them."""

@@ -11,6 +11,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.json_data import json_dict
 from electionlab._util.text import counted, wrapped
 from electionlab._util.untrusted import shown
+from electionlab._util.validation import warn_direct_caller
 from electionlab.cluster.cluster import Cluster
 from electionlab.tools.test_raft import progress, timer_rules
 from electionlab.tools.test_raft.story import Story
@@ -77,6 +78,10 @@ class RaftTest:
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     cluster: Cluster | None = dataclasses.field(default=None, compare=False)
+
+    def __bool__(self) -> bool:
+        warn_direct_caller("the result of test_raft always counts as true; test .verdict")
+        return True
 
     def to_dict(self) -> dict[str, Any]:
         """Returns the attributes except `cluster` as a dictionary, as ``--json`` prints them."""
