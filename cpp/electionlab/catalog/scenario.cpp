@@ -68,7 +68,7 @@ class ValueParser {
                     fail();
                 }
                 skip();
-                std::string key = take('"') ? quoted() : word();
+                std::string key = take('"') ? quoted() : word(" ,:]}");
                 if (!take(':')) {
                     fail();
                 }
@@ -79,7 +79,7 @@ class ValueParser {
         if (take('"')) {
             return quoted();
         }
-        return scalar(word());
+        return scalar(word(" ,]}"));  // A value may contain colons, as in host:2379.
     }
     std::string quoted() {
         const std::size_t end = text_.find('"', at_);
@@ -90,8 +90,8 @@ class ValueParser {
         at_ = end + 1;
         return inside;
     }
-    std::string word() {
-        const std::size_t end = std::min(text_.find_first_of(" ,:]}", at_), text_.size());
+    std::string word(std::string_view ends) {
+        const std::size_t end = std::min(text_.find_first_of(ends, at_), text_.size());
         if (end == at_) {
             fail();
         }
@@ -266,12 +266,18 @@ class Runner {
             if (!good) {
                 invalid("nodes", given,
                         "must be a whole number from 1 to " +
-                            std::to_string(entry.describe().about.max_nodes));
+                            std::to_string(entry.describe().about.max_nodes) +
+                            ", or a list of labels");
             }
         };
         for (const auto& [key, value] : d.entries) {
             if (key == "nodes") {
-                const auto* n = value.get_if<std::int64_t>();
+                Value size = value;
+                if (const auto* labels = value.get_if<Value::List>()) {
+                    config.emplace_back("labels", value);
+                    size = static_cast<std::int64_t>(labels->size());
+                }
+                const auto* n = size.get_if<std::int64_t>();
                 check_nodes(n != nullptr && *n >= 1 && *n <= entry.describe().about.max_nodes,
                             show(value));
                 nodes = static_cast<NodeId>(*n);
@@ -456,13 +462,14 @@ class Runner {
         return out;
     }
 
+    std::string label(NodeId node) const { return cluster_->labels().text(node); }
+
     std::string nodes() const {
         std::string out;
         for (NodeId node = 1; node <= cluster_->actors(); ++node) {
             const View view = cluster_->view(node);
-            out += "node " + std::to_string(node) + ": " + std::string(enum_name(view.role));
-            out += view.leader != no_node ? ", leader " + std::to_string(view.leader)
-                                          : ", no leader known";
+            out += "node " + label(node) + ": " + std::string(enum_name(view.role));
+            out += view.leader != no_node ? ", leader " + label(view.leader) : ", no leader known";
             out += epoch_suffix(cluster_->description().about, view.epoch) + "\n";
         }
         return out;
@@ -472,7 +479,7 @@ class Runner {
         std::string who;
         for (NodeId node = 1; node <= cluster_->members(); ++node) {
             if (cluster_->view(node).leads()) {
-                who += (who.empty() ? "node " : ", node ") + std::to_string(node);
+                who += (who.empty() ? "node " : ", node ") + label(node);
             }
         }
         if (who.empty()) {
@@ -504,9 +511,8 @@ class Runner {
         for (const Violation& v : cluster_->monitor().violations()) {
             char at[32];
             std::snprintf(at, sizeof at, "%.3f ms", v.at.to_ms());
-            out += std::string(at) + ": " + std::string(v.invariant) + " at node " +
-                   std::to_string(v.node) +
-                   (v.other != no_node ? " and node " + std::to_string(v.other) : "") + "\n";
+            out += std::string(at) + ": " + std::string(v.invariant) + " at node " + label(v.node) +
+                   (v.other != no_node ? " and node " + label(v.other) : "") + "\n";
         }
         return out.empty() ? "none\n" : out;
     }

@@ -38,3 +38,14 @@ def test_the_public_function_returns_only_the_output() -> None:
 def test_the_public_function_refuses_expected_output_instead_of_ignoring_it() -> None:
     with pytest.raises(ValueError, match=r"line 3 .* `electionlab run FILE`"):
         el.scenarios.run("cluster raft nodes=3\nleaders\n----\nnode 9 acts as leader")
+
+
+def test_a_scenario_takes_addresses_as_labels() -> None:
+    output = el.scenarios.run("""cluster bully nodes=[10.0.0.1,db:2379,10.0.0.2] seed=1
+run for_ms=1000
+crash db:2379
+run for_ms=2000
+leaders
+nodes""")
+    assert output.startswith("node 10.0.0.2 ")
+    assert "node db:2379: down" in output
