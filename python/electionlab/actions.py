@@ -7,7 +7,6 @@ and arguments. Durations are in milliseconds.
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Iterable, Mapping
 from keyword import iskeyword
 from typing import Any, Literal
@@ -19,7 +18,7 @@ from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode, checked_label, label_of
 from electionlab._util.validation import is_real, real_number
 from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
-from electionlab.model.network import Link, plain
+from electionlab.model.network import Link, Network, plain
 from electionlab.protocols.catalog import given_options
 
 __all__ = [
@@ -323,9 +322,11 @@ def set_link(
     """Changes the delay, loss or duplication of some links. By default, changes all links."""
     if not isinstance(link, Link):
         raise ValueError(f"link={link!r}: must be an electionlab.Link")
-    settings = Link(**{f.name: getattr(link, f.name) for f in dataclasses.fields(Link)})
+    settings = link.to_config() if isinstance(link, Network) else plain(link)
+    if settings.pop("links", None):
+        raise ValueError(f"link={link!r}: must have no table and no links; set each link in turn")
     ends = _link_ends("set_link", sender, receiver)
-    return Action({"action": "set_link", "link": plain(settings), **ends, "both_ways": both_ways})
+    return Action({"action": "set_link", "link": settings, **ends, "both_ways": both_ways})
 
 
 @explained

@@ -22,6 +22,7 @@ from electionlab._util.validation import (
     MAX_MS,
     end_of_span,
     is_real,
+    meant,
     milliseconds,
     truth,
     warn_direct_caller,
@@ -147,6 +148,28 @@ def make_config(
     return config
 
 
+def check_delay_table(network: Network | None, protocol: Protocol | UserProtocol) -> None:
+    """Refuses a table of delays unless it places each member and service once, and nothing else."""
+    placed = None if network is None else network._placed_nodes()
+    if placed is None:
+        return
+    # Only a cluster knows the services, because they can depend on the protocol's options.
+    cluster = Cluster(protocol, seed=0, record=False)
+    names = [*protocol.labels, *cluster._services()]
+    for node, place in placed.items():
+        if node not in names and node not in cluster.labels:
+            raise ValueError(
+                f"network.{place}: {node!r} is not a node; {meant(node, names)}. "
+                "If the table names regions, place the nodes with regions={node: region}"
+            )
+    for name, label in zip(names, cluster.labels, strict=True):
+        if len({name, label} & placed.keys()) != 1:
+            raise ValueError(
+                f"network: has delays for {list(placed)}; the node {name!r} must also appear once, "
+                "in the table or in regions={node: region} if that is given"
+            )
+
+
 def _log_end(node: Node) -> tuple[int, int]:
     """Returns the term and the index of the last entry in a Raft node's log."""
     if node.log is None:
@@ -229,6 +252,7 @@ class Cluster(Interventions, _core.Cluster):
             protocol = protocol.with_workload(resource)
         elif resource is not None and isinstance(protocol, UserProtocol):
             protocol = protocol._with_workload(resource)
+        check_delay_table(network, protocol)
         self._start(protocol, config, record)
         for action in config["actions"]:
             for surprise in surprises(self, action, now=False):

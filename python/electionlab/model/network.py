@@ -6,13 +6,23 @@ All classes are immutable values with keyword arguments and times in ms. The eng
 from __future__ import annotations
 
 import dataclasses
+import itertools
 from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.labels import checked_label, label_of
+from electionlab._util.labels import Label, checked_label, label_of
+from electionlab._util.validation import no_such
 from electionlab.delays import Delay, DelayLike
+from electionlab.model.delay_table import (
+    DelayTable,
+    is_table,
+    link_delays,
+    names_in,
+    one_way_delay,
+    read_table,
+)
 
 
 def plain(value: Any) -> Any:
@@ -134,43 +144,115 @@ LinkEnd = int | str | tuple[int | str, ...]
 class Network(Link):
     """The `Link` settings for a whole cluster, with optional overrides for individual links.
 
+    ``one_way_delay_ms`` is 5 to 10 ms by default. It can also be a table, which is a DataFrame with
+    a row for each sender, or ``{sender: {receiver: delay}}``. An empty cell takes the value of the
+    opposite direction. The table must name exactly the cluster's members and services, unless
+    ``regions`` does.
+
     Attributes:
+        round_trip_ms: Replaces ``one_way_delay_ms``. It is a constant, a (min, max) pair, or a
+            table of these. A message takes half of this time.
+        regions: The row of the table for each member and service, as ``{node: region}``. Nodes in
+            the same region use the table's diagonal. A region may have no nodes.
         links: Overrides, as ``{(sender, receiver): Link(...)}``. Each end is a node, a service
             name, or a tuple of these.
 
     Raises:
-        ValueError: A value is out of range, or an override is malformed; the message names it.
+        ValueError: A value is out of range, or an override or a table is malformed; the message
+            names the place.
+
+    Example:
+        >>> import electionlab as el
+        >>> pings = {"east": {"east": 1, "west": (60, 70)}}
+        >>> network = el.Network(round_trip_ms=pings, regions={1: "east", 2: "east", 3: "west"})
     """
 
-    one_way_delay_ms: DelayLike | None = (5.0, 10.0)
+    one_way_delay_ms: DelayLike | DelayTable | None = (5.0, 10.0)  # type: ignore[assignment]
+    round_trip_ms: float | tuple[float, float] | DelayTable | None = None
+    regions: Mapping[Any, Label] | None = None
     links: Mapping[tuple[LinkEnd, LinkEnd], Link] | None = None
 
     def __post_init__(self) -> None:
-        config = self.to_config()
-        _core.check_link({name: value for name, value in config.items() if name != "links"})
-        for ends in self.links or {}:
-            for name, nodes in zip(("sender", "receiver"), ends, strict=True):
-                for node in nodes if isinstance(nodes, tuple) else [nodes]:
-                    checked_label(name, node)
-            if ends[0] == ends[1]:
-                raise ValueError(f"links={{{ends!r}: ...}}: must be between two different nodes")
+        if self.round_trip_ms is not None:
+            one_way = self.one_way_delay_ms
+            if one_way is not None and one_way is not Network.one_way_delay_ms:
+                raise ValueError(
+                    f"one_way_delay_ms={one_way!r}: must be left out if round_trip_ms is given"
+                )
+            vars(self)["one_way_delay_ms"] = None
+        setting, time = self._delay
+        if is_table(time):
+            vars(self)[setting] = read_table(setting, time)
+        if self.regions is not None:
+            if not (is_table(time) and isinstance(self.regions, Mapping)):
+                raise ValueError(
+                    f"regions={self.regions!r}: must be a dict {{node: region}}, and needs a table "
+                    "as one_way_delay_ms or round_trip_ms"
+                )
+            vars(self)["regions"] = {
+                checked_label("regions", node): region for node, region in self.regions.items()
+            }
+        self._check_overrides()
+        _core.check_link(
+            {name: value for name, value in self.to_config().items() if name != "links"}
+        )
 
-    def to_config(self) -> dict[str, Any]:
-        """Returns the settings as a dictionary for the engine."""
-        config = dict(plain({f.name: getattr(self, f.name) for f in dataclasses.fields(Link)}))
-        config = {name: value for name, value in config.items() if value is not None}
-        config["links"] = []
+    def _check_overrides(self) -> None:
         if not isinstance(self.links, (Mapping, type(None))):
             raise ValueError(f"links={self.links!r}: must be a dict {{(sender, receiver): Link}}")
+        placed = self._placed_nodes()
         for ends, link in (self.links or {}).items():
             if not (isinstance(ends, tuple) and len(ends) == 2 and isinstance(link, Link)):
                 raise ValueError(
                     f"links={{{ends!r}: {link!r}}}: must be {{(sender, receiver): Link}}"
                 )
-            config["links"].append(
-                {"from": plain(ends[0]), "to": plain(ends[1]), "link": plain(link)}
-            )
-        return config
+            for name, end in zip(("sender", "receiver"), ends, strict=True):
+                for node in _nodes_at(end):
+                    label = checked_label(name, node)
+                    if placed is not None and label not in placed:
+                        raise no_such(f"links.{name}", label, placed)
+            if ends[0] == ends[1]:
+                raise ValueError(f"links={{{ends!r}: ...}}: must be between two different nodes")
+
+    @property
+    def _delay(self) -> tuple[str, Any]:
+        """The name and the value of the setting that gives the delays."""
+        setting = "one_way_delay_ms" if self.round_trip_ms is None else "round_trip_ms"
+        return setting, getattr(self, setting)
+
+    def _placed_nodes(self) -> dict[Label, str] | None:
+        """Returns where the table or ``regions`` names each node, or None if there is no table."""
+        setting, time = self._delay
+        if not is_table(time):
+            return None
+        if self.regions is not None:
+            return {node: f"regions[{node!r}]" for node in self.regions}
+        return {node: setting + place for node, place in names_in(time).items()}
+
+    def to_config(self) -> dict[str, Any]:
+        """Returns the settings as a dictionary for the engine. A table becomes a list of links."""
+        config = {f.name: getattr(self, f.name) for f in dataclasses.fields(Link)}
+        links: dict[Any, Any] = {ends: plain(link) for ends, link in (self.links or {}).items()}
+        setting, time = self._delay
+        if is_table(time):
+            del config["one_way_delay_ms"]
+            overrides = {
+                pair: link
+                for ends, link in links.items()
+                for pair in itertools.product(*map(_nodes_at, ends))
+            }
+            links = {
+                pair: {"one_way_delay_ms": delay, **overrides.get(pair, {})}
+                for pair, delay in link_delays(setting, time, self.regions).items()
+            }
+        elif self.round_trip_ms is not None:
+            config["one_way_delay_ms"] = one_way_delay(setting, time)
+        config["links"] = [{"from": a, "to": b, "link": link} for (a, b), link in links.items()]
+        return {name: plain(value) for name, value in config.items() if value is not None}
+
+
+def _nodes_at(end: LinkEnd) -> list[Any]:
+    return [label_of(node) for node in (end if isinstance(end, tuple) else [end])]
 
 
 @explained

@@ -228,7 +228,9 @@ def _effective_size(weights: Array) -> float:
 def _stable_leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
     """Returns the nodes that stay leader on a perfect network, or one of them if all are alike."""
     network = setup.get("network")
-    differ = (network and network.links) or setup.get("machines") or setup.get("options")
+    differ = (
+        (network and network.to_config()["links"]) or setup.get("machines") or setup.get("options")
+    )
     found: dict[Label, None] = {}
     for node in protocol.labels:
         try:

@@ -243,13 +243,13 @@ def _distinct_values(result: Sweep, name: str) -> dict[str, Any]:
     return values
 
 
-def _name_ticks(ax: Axes, which: str, values: Sequence[Any]) -> None:
+def _name_ticks(ax: Axes, which: str, values: Sequence[Any], swept: str) -> None:
     """Labels the positions 0, 1, ... of an axis, or only some of them if they are very many."""
     points = 72 * charts.inches(ax)[which == "y"]
     pitch = 3.2 if which == "x" and _is_numeric(values) else 1.6
     step = math.ceil(len(values) * pitch * style.FONT_SIZE / points)
     room = int(step * points / len(values) / (0.65 * style.FONT_SIZE)) if which == "x" else 24
-    names = text.names(values)[::step]
+    names = text.names(values, swept)[::step]
     turned = which == "x" and any(len(word) > room for name in names for word in name.split())
     slant: dict[str, Any] = {"rotation": 40, "ha": "right", "rotation_mode": "anchor"}
     (ax.xaxis if which == "x" else ax.yaxis).set_ticks(
@@ -314,7 +314,7 @@ def plot_sweep_lines(
     what, unit = text.statistic_of(measure, statistic)
 
     ax = style.axes_or_new(ax, 5.6, 3.8)
-    _set_swept_axis(ax, list(values.values()), xscale)
+    _set_swept_axis(ax, x, list(values.values()), xscale)
     heights = np.array([one.value for one in found])
     unseen = [one.high for one in found if one.value == 0 < one.high < math.inf]
     if unseen and yscale is None:
@@ -364,7 +364,7 @@ def plot_sweep_lines(
     by_place = [estimates[key] for key in sorted(estimates)]
     if len(curves) == 1 and (best := _clear_minimum(by_place)) is not None:
         swept_unit = text.parameter(x)[1]
-        setting = f"{text.names(list(values.values()))[best]} {swept_unit}".strip()
+        setting = f"{text.names(list(values.values()), x)[best]} {swept_unit}".strip()
         lowest = charts.amount(by_place[best].value, unit)
         headline = f"The {what} is lowest at {setting}: {lowest}"
     charts.write_heading(ax, headline, text.caption(result) + pooled, title)
@@ -376,10 +376,10 @@ def _y_label(ax: Axes, what: str, unit: str) -> str:
     return charts.wrap_label(text.with_unit(what, unit), max(20, int(14 * charts.inches(ax)[1])))
 
 
-def _set_swept_axis(ax: Axes, values: Sequence[Any], scale: Scale | None) -> None:
+def _set_swept_axis(ax: Axes, x: str, values: Sequence[Any], scale: Scale | None) -> None:
     if not _is_numeric(values):
         ax.set_xlim(-0.5, len(values) - 0.5)
-        _name_ticks(ax, "x", values)
+        _name_ticks(ax, "x", values, x)
         return
     places = np.array(values, dtype=np.float64)
     gaps = np.diff(places)
@@ -564,8 +564,8 @@ def plot_sweep_heatmap(
     ax.grid(visible=False)
     ax.spines[:].set_visible(False)
     ax.tick_params(length=0)
-    _name_ticks(ax, "x", list(columns.values()))
-    _name_ticks(ax, "y", list(rows.values()))
+    _name_ticks(ax, "x", list(columns.values()), x)
+    _name_ticks(ax, "y", list(rows.values()), y)
     if max(values.shape) <= _MAX_RULED:
         ax.hlines(np.arange(1, len(rows)) - 0.5, *ax.get_xlim(), color=_WHITE, zorder=2.5)
         ax.vlines(np.arange(1, len(columns)) - 0.5, *ax.get_ylim(), color=_WHITE, zorder=2.5)

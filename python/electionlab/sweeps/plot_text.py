@@ -49,6 +49,10 @@ def with_unit(words: str, unit: str) -> str:
 
 def parameter(name: str) -> tuple[str, str]:
     """Returns a swept parameter in words, and its unit."""
+    if name.startswith("options."):
+        node, _, option = name.removeprefix("options.").rpartition(".")
+        words, unit = parameter(option)
+        return f"node {node}'s {words}", unit
     text, unit = split_unit(name.removeprefix("network.").removeprefix("machine."))
     return text.replace("_", " ").replace(".", " ").replace("one way", "one-way"), unit[1:]
 
@@ -127,7 +131,7 @@ def _kind_and_settings(value: Any) -> tuple[str, Mapping[str, Any]]:
     return "", value if isinstance(value, Mapping) and "kind" not in value else {}
 
 
-def _format_value(value: Any) -> str:
+def _format_value(value: Any, name: str = "") -> str:
     """Formats a number, a range or a distribution, such as "exponential (mean 20 ms)"."""
     spec = value.spec if isinstance(value, Delay) else value
     if isinstance(spec, Mapping) and "kind" in spec:
@@ -138,23 +142,23 @@ def _format_value(value: Any) -> str:
         return with_unit(str(spec["kind"]), given)
     if isinstance(value, float):
         return f"{value:.4g}" if value % 1 and abs(value) < 1000 else f"{value:.0f}"
-    return str(getattr(value, "__name__", None) or shown(value))
+    return str(getattr(value, "__name__", None) or shown(value, name))
 
 
-def names(values: Sequence[Any]) -> list[str]:
-    """Names the values of one parameter. An object is named by what sets it apart."""
+def names(values: Sequence[Any], swept: str = "") -> list[str]:
+    """Names the values of the parameter ``swept``. An object is named by what sets it apart."""
     parts = [_kind_and_settings(value) for value in values]
     found = []
     for value, (kind, own) in zip(values, parts, strict=True):
         differing = [
-            _describe_setting(str(name), _format_value(one))
+            _describe_setting(str(name), _format_value(one, str(name)))
             for name, one in own.items()
             if any(name not in other or key(other[name]) != key(one) for _, other in parts)
         ]
-        plain = "default" if isinstance(value, (Link, Machine)) else _format_value(value)
+        plain = "default" if isinstance(value, (Link, Machine)) else _format_value(value, swept)
         found.append(", ".join(filter(None, [kind, *differing])) or plain)
     distinct = len(set(found)) == len({key(value) for value in values})
-    return found if distinct else [str(shown(value)) for value in values]
+    return found if distinct else [str(shown(value, swept)) for value in values]
 
 
 def _describe_setting(name: str, value: Any) -> str:
@@ -175,7 +179,7 @@ def _value_names(result: Sweep) -> dict[str, list[str]]:
     for name in result.parameters:
         keys = [key(point.values[name]) for point in result.points]
         values = {k: point.values[name] for k, point in zip(keys, result.points, strict=True)}
-        named = dict(zip(values, names(list(values.values())), strict=True))
+        named = dict(zip(values, names(list(values.values()), name), strict=True))
         columns[name] = [named[k] for k in keys]
     return columns
 
@@ -223,13 +227,16 @@ def setup(definitions: Sequence[Mapping[str, Any]], experiment: str) -> str:
         experiment.removesuffix("()"),
         shared([delay(network) for network in networks]),
         loss and f"{100 * loss:.4g} % loss",
-        any(network.get("links") for network in networks) and "some links differ",
+        any(one.get("links") and "one_way_delay_ms" in one for one in networks)
+        and "some links differ",
     ]
     return ", ".join(part for part in parts if part)
 
 
 def delay(network: Mapping[str, Any]) -> str:
     """Describes the delay of a network, which is given as by `Network.to_config`."""
+    if network.get("links") and "one_way_delay_ms" not in network:
+        return "delays by link"
     return _describe_setting("one_way_delay_ms", _format_value(network.get("one_way_delay_ms", 0)))
 
 

@@ -18,15 +18,18 @@ import numpy as np
 
 from electionlab import _core
 from electionlab._util.code_hash import code_hash
+from electionlab._util.labels import is_graph
 from electionlab._util.validation import UsageWarning, is_real, meant, no_such, user_stacklevel
-from electionlab.cluster.cluster import Cluster, make_config
+from electionlab.cluster.cluster import Cluster, check_delay_table, make_config
 from electionlab.delays import Delay
 from electionlab.experiments import Experiment, default_experiment
+from electionlab.model.delay_table import is_table
 from electionlab.model.network import Link, Machine, Network, plain
 from electionlab.model.timeout_policy import TimeoutPolicy, shown_state
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.model.user_protocol import plain as plain_state
 from electionlab.protocols.catalog import (
+    PROTOCOLS,
     OptionsByNode,
     Protocol,
     make_protocol,
@@ -178,8 +181,15 @@ def seed_of(seed: int, definition: str) -> int:
     return int.from_bytes(digest[:8], "big") >> 1
 
 
-def shown(value: Any) -> Any:
-    """Formats a swept value for a table cell, as a number, a boolean or text."""
+def _takes_list(name: str) -> bool:
+    """Whether two numbers are a list for this parameter, such as two voters, and not a range."""
+    field = name.rpartition(".")[2]
+    options = (option for cls in PROTOCOLS.values() for option in cls.about["options"])
+    return field == "nodes" or any(o["name"] == field and o["type"] == "list" for o in options)
+
+
+def shown(value: Any, name: str = "") -> Any:
+    """Formats a value of the parameter ``name`` for a table, as a number, a boolean or text."""
     if isinstance(value, NamedValue):
         return str(value)
     if isinstance(value, (bool, str)) or value is None:
@@ -189,7 +199,7 @@ def shown(value: Any) -> Any:
     if isinstance(value, (int, float)):
         return value
     pair = isinstance(value, (list, tuple)) and len(value) == 2
-    if pair and all(map(is_real, value)):
+    if pair and all(map(is_real, value)) and not _takes_list(name):
         return f"{value[0]:g}-{value[1]:g}"
     if isinstance(value, (list, tuple)) and value and isinstance(value[0], Mapping):
         return "; ".join(map(repr, value))
@@ -210,6 +220,7 @@ class Base:
 
 
 _BASE_SETTINGS = tuple(field.name for field in dataclasses.fields(Base))
+_DELAY_SETTINGS = ("one_way_delay_ms", "round_trip_ms")
 _PREFIXES = ("network", "machine", "experiment", "config", "options")
 
 
@@ -349,8 +360,8 @@ def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> 
     """
     by_node = options_by_node(options)
     for path, value in changes.items():
-        node, _, name = path.partition(".")
-        if not name:
+        node, _, name = path.rpartition(".")  # A label may contain dots, but an option cannot.
+        if not node or not name:
             raise ValueError(f"options.{path}: must have the form options.NODE.NAME")
         by_node.setdefault(node, {})[name] = value
     return by_node
@@ -402,8 +413,13 @@ def _point_setup(base: Base, swept: Mapping[str, Any]) -> _Setup:
             experiment = experiment.replaced(**under["experiment"])
         except ValueError as error:
             raise _prefixed_error(error, "experiment.") from None
+    if under["network"].keys() & _DELAY_SETTINGS:
+        # A swept delay replaces the network's delay, in whichever form that was given.
+        under["network"] = dict.fromkeys(_DELAY_SETTINGS) | under["network"]
+    network = _with_fields("network", own.network or Network(), under["network"])
+    check_delay_table(network, protocol)
     config = make_config(
-        network=_with_fields("network", own.network or Network(), under["network"]),
+        network=network,
         machine=_with_fields("machine", own.machine or Machine(), under["machine"]),
         machines=own.machines,
         options=_node_options(own.options, under["options"]),
@@ -488,6 +504,25 @@ def _user_code_hash(protocol: Protocol | UserProtocol, work: Work, known: dict[i
     return code_hash(hashes) if hashes else ""
 
 
+def _large_kind(name: str, value: Any) -> str:
+    """Returns the word for a swept value that is too large to print, or "" for other values."""
+    if isinstance(value, Network):
+        return "network" if value._placed_nodes() else ""
+    if hasattr(value, "columns") or (name.endswith(_DELAY_SETTINGS) and is_table(value)):
+        return "table"
+    return "graph" if is_graph(value) else ""
+
+
+def _number_large_values(points: Sequence[dict[str, Any]]) -> None:
+    """Names swept graphs and tables by their positions, such as "graph 2"."""
+    for name in points[0]:
+        numbers: dict[int, int] = {}
+        for values in points:
+            number = numbers.setdefault(id(values[name]), len(numbers) + 1)
+            if kind := _large_kind(name, values[name]):
+                values[name] = named(f"{kind} {number}", values[name])
+
+
 def _number_namesakes(points: Sequence[dict[str, Any]]) -> None:
     """Names the swept values that print alike, but whose code differs."""
     for name in points[0]:
@@ -525,6 +560,7 @@ def make_points(
     if isinstance(base.faults, Iterator):
         base = dataclasses.replace(base, faults=list(base.faults))
     combinations = points_of(over)
+    _number_large_values(combinations)
     _number_namesakes(combinations)
     points: list[Point] = []
     numbers: dict[str, int] = {}

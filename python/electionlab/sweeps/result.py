@@ -264,7 +264,9 @@ class Sweep:
             if all(plain_value(point.values[n]) == plain_value(v) for n, v in wanted.items())
         ]
         if not found:
-            had = {n: list(dict.fromkeys(shown(p.values[n]) for p in self.points)) for n in wanted}
+            had = {
+                n: list(dict.fromkeys(shown(p.values[n], n) for p in self.points)) for n in wanted
+            }
             raise ValueError(f"{wanted!r}: no point has these values; the points have {had}")
         return dataclasses.replace(
             self,
@@ -618,7 +620,7 @@ class Sweep:
 
         return pd.DataFrame(
             {
-                name: [shown(point.values[name]) for point in self.points]
+                name: [shown(point.values[name], name) for point in self.points]
                 for name in self.parameters
             },
             index=range(len(self.points)),

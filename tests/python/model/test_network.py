@@ -1,10 +1,14 @@
-"""Invalid networks, links, machines and resources are refused on construction."""
+"""Tables of delays, and the validation of networks, links, machines and resources."""
 
 from __future__ import annotations
 
 import math
+import pickle
+import re
+from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import pytest
 
 import electionlab as el
@@ -101,3 +105,136 @@ def test_valid_values_are_kept_unchanged() -> None:
     assert el.Machine().start_ms is None
     assert el.Machine(clock_drift_ppm=(-5, 5)).clock_drift_ppm == (-5, 5)
     assert el.Resource().fencing == "token"
+
+
+ABC = ["a", "b", "c"]
+PINGS = {"a": {"b": 20, "c": 40}, "b": {"c": 60}}
+FRAME = pd.DataFrame([[0, 20, 40], [20, 0, 60], [NAN, 60, 0]], index=ABC, columns=ABC)
+ONE_WAY = {"ab": 10, "ba": 10, "ac": 20, "ca": 20, "bc": 30, "cb": 30}
+
+
+def link_settings(network: el.Network, protocol: Any = None) -> dict[str, Any]:
+    links = el.Cluster(protocol or el.Raft(ABC), network=network).config["network"]["links"]
+    return {f"{each['from']}{each['to']}": each["link"] for each in links}
+
+
+def delays(network: el.Network, protocol: Any = None) -> dict[str, float]:
+    return {
+        ends: link["one_way_delay_ms"]["ms"]
+        for ends, link in link_settings(network, protocol).items()
+    }
+
+
+@pytest.mark.parametrize(
+    "given",
+    [{"round_trip_ms": PINGS}, {"round_trip_ms": FRAME[::-1]}, {"one_way_delay_ms": FRAME / 2}],
+)
+def test_every_form_of_a_table_gives_the_same_links(given: dict[str, Any]) -> None:
+    network = el.Network(**given)
+    assert delays(network) == ONE_WAY
+    assert network == pickle.loads(pickle.dumps(network))
+    assert network == eval(repr(network), {"Network": el.Network})
+
+
+def test_the_rows_of_a_table_are_the_senders() -> None:
+    frame = pd.DataFrame([[0, 3], [7, 0]], index=[1, 2], columns=[1, 2])
+    assert delays(el.Network(one_way_delay_ms=frame), el.Raft(2)) == {"12": 3, "21": 7}
+
+
+def test_a_single_round_trip_is_halved() -> None:
+    assert el.Network(round_trip_ms=(10, 20)).to_config() == el.Network().to_config()
+    assert el.actions.set_link(el.Network(round_trip_ms=8))["link"] == {"one_way_delay_ms": 4}
+
+
+def test_members_and_services_can_share_a_region() -> None:
+    table = {"east": {"east": 1, "west": 30, "unused": 99}}
+    network = el.Network(
+        one_way_delay_ms=table, regions={1: "east", 2: "west", "lease manager": "east"}
+    )
+    assert delays(network, el.Lease(2)) == {
+        "13": 1,
+        "31": 1,
+        "12": 30,
+        "21": 30,
+        "23": 30,
+        "32": 30,
+    }
+
+
+def test_an_override_keeps_the_delay_of_the_table_unless_it_has_its_own() -> None:
+    links: Any = {
+        ("a", ("b", "c")): el.Link(loss_probability=1),
+        ("c", "b"): el.Link(one_way_delay_ms=1),
+    }
+    network = el.Network(round_trip_ms=PINGS, loss_probability=0.5, links=links)
+    assert delays(network) == ONE_WAY | {"cb": 1}
+    for ends, link in link_settings(network).items():
+        assert link["loss_probability"] == (1 if ends[0] == "a" else 0.5)
+
+
+@pytest.mark.parametrize(
+    ("given", "place"),
+    [
+        ({"round_trip_ms": FRAME[["a", "b"]]}, "round_trip_ms: 'c'"),
+        ({"round_trip_ms": FRAME.rename(columns={"b": "x"})}, "round_trip_ms: 'x'"),
+        ({"round_trip_ms": FRAME.loc[["a", *ABC]]}, "round_trip_ms: 'a'"),
+        ({"round_trip_ms": FRAME.to_numpy()}, "round_trip_ms=array"),
+        ({"round_trip_ms": {"a": 5}}, "round_trip_ms['a']=5"),
+        ({"round_trip_ms": {"a": {"b": -4}}}, "round_trip_ms['a']['b']=-4"),
+        ({"round_trip_ms": {"a": {"b": el.delays.exponential(1)}}}, "round_trip_ms['a']['b']="),
+        ({"one_way_delay_ms": {"a": {"b": "far"}}}, "one_way_delay_ms['a']['b']='far'"),
+        ({"round_trip_ms": FRAME.replace(40, NAN)}, "round_trip_ms['a']['c']"),
+        ({"round_trip_ms": PINGS, "regions": {1: "a", 2: "a"}}, "round_trip_ms['a']['a']"),
+        ({"round_trip_ms": PINGS, "regions": {1: "x"}}, "regions[1]='x'"),
+        ({"round_trip_ms": PINGS, "links": {("a", "x"): el.Link()}}, "links.receiver='x'"),
+        ({"round_trip_ms": PINGS, "one_way_delay_ms": (5, 10)}, "one_way_delay_ms=(5, 10)"),
+        ({"regions": {1: "a"}}, "regions="),
+    ],
+)
+def test_a_bad_table_is_refused_with_the_place(given: dict[str, Any], place: str) -> None:
+    with pytest.raises(ValueError, match="^" + re.escape(place)):
+        el.Network(**given)
+
+
+@pytest.mark.parametrize("use", [el.Cluster, el.sweep, el.sweeps.needless_elections])
+@pytest.mark.parametrize(
+    ("protocol", "place"),
+    [
+        (el.Raft(["a", "b", "x"]), "round_trip_ms['a']['c']"),
+        (el.Raft([*ABC, "d"]), "'d'"),
+        (el.Lease(ABC), "'lease manager'"),
+    ],
+)
+def test_a_table_must_name_exactly_the_nodes(use: Any, protocol: Any, place: str) -> None:
+    with pytest.raises(ValueError, match=re.escape(place)):
+        use(protocol, network=el.Network(round_trip_ms=PINGS))
+
+
+def test_set_link_refuses_a_table() -> None:
+    with pytest.raises(ValueError, match=r"^link="):
+        el.actions.set_link(el.Network(round_trip_ms=PINGS))
+
+
+def test_a_saved_run_keeps_its_table(tmp_path: Path) -> None:
+    cluster = el.Cluster(el.Raft(ABC), network=el.Network(round_trip_ms=FRAME), seed=1)
+    cluster.run_until_leader()
+    cluster.trace.save(tmp_path / "run.jsonl")
+    assert el.Trace.load(tmp_path / "run.jsonl").replay().config == cluster.config
+
+
+def test_a_swept_table_replaces_the_delay_and_keeps_the_loss() -> None:
+    network = el.Network(one_way_delay_ms=1, loss_probability=0.01)
+    over: Any = {"network.round_trip_ms": [PINGS, FRAME / 2]}
+    result = el.sweep(el.Raft(ABC), over, network=network, trials=2, threads=1)
+    assert list(result.to_frame("trial")["network.round_trip_ms"].unique()) == [
+        "table 1",
+        "table 2",
+    ]
+    other = el.sweep(
+        el.Raft(ABC),
+        {"network.loss_probability": [0.01]},
+        network=el.Network(round_trip_ms=FRAME),
+        trials=2,
+        threads=1,
+    )
+    assert other.points[0].id == result.points[0].id

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import matplotlib.figure
+import networkx as nx
 import numpy as np
 import pytest
 
 import electionlab as el
 from electionlab import experiments
 from electionlab.sweeps.failover import simulate_failovers
+from electionlab.sweeps.plot_text import legend
 
 pytestmark = pytest.mark.parametrize("labels", [["carol", "alice", "bob"], [0, 7, 3]], ids=str)
 
@@ -74,3 +77,36 @@ def test_plots_of_a_sweep_accept_labels(labels: Any) -> None:
     result.plot_lines("experiment.leader", "agreed_ms", ax=lines)
     result.plot_heatmap("experiment.leader", "election_timeout_ms", "agreed_ms", ax=heatmap)
     assert {tick.get_text() for tick in heatmap.get_xticklabels()} == set(map(str, labels))
+
+
+def test_a_sweep_over_nodes_keeps_logs_with_their_labels(labels: Any) -> None:
+    protocol = el.Raft(labels, logs=[[1, 1], [1], [1]])
+    result = el.sweep(
+        protocol, {"nodes": [labels[::-1]]}, experiment=experiments.cold_start(), trials=1
+    )
+    assert result.cluster(trial=0).node(labels[0]).disk["last_log"]["index"] == 2
+
+
+def test_a_node_named_by_its_address_can_be_swept(labels: Any) -> None:
+    hosts = [f"10.0.0.{label}:80" for label in labels]
+    result = el.sweep(el.Raft(hosts), {f"options.{hosts[1]}.pre_vote": [True]}, trials=1)
+    assert result.cluster(trial=0).node(hosts[1]).options == {"pre_vote": True}
+
+
+def test_a_protocol_on_a_graph_can_be_swept_over_graphs(labels: Any) -> None:
+    graphs = [nx.path_graph(4), nx.star_graph(3)]
+    result = el.sweep(el.FloodMax(nx.path_graph(labels)), {"nodes": graphs}, trials=2)
+    assert list(result.to_frame("trial")["nodes"].unique()) == ["graph 1", "graph 2"]
+    # FloodMax sends the diameter times twice the number of links.
+    assert list(result.estimates("messages").value) == [18, 12]
+
+
+def test_two_nodes_are_not_shown_as_a_range(labels: Any) -> None:
+    result = el.sweep(
+        el.RaftLog(labels),
+        {"voters": [labels[:2], labels[1:]]},
+        experiment=experiments.cold_start(),
+        trials=1,
+    )
+    assert json.loads(result.to_frame("trial")["voters"][0]) == labels[:2]
+    assert json.loads(legend(result)[1][0]) == labels[:2]

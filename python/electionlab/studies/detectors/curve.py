@@ -21,10 +21,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
+from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
 from electionlab._util.validation import milliseconds, real_number
-from electionlab.delays import lognormal
+from electionlab.delays import Delay, lognormal
 from electionlab.experiments import watch
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import make_protocol
@@ -188,14 +189,15 @@ class DetectorCurve:
         retransmissions or overrides, or if the machine is not the default.
         """
         n = self.network
+        delay = n.to_config().get("one_way_delay_ms")
         plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
         plain_link = plain_link and not n.retransmission_timeout_ms
-        if not plain_link or n.one_way_delay_ms is None or self.machine != Machine():
+        if not plain_link or delay is None or self.machine != Machine():
             return None
         return nfd_s_quality(
             heartbeat_interval_ms=self.heartbeat_interval_ms,
             freshness_shift_ms=value,
-            one_way_delay_ms=n.one_way_delay_ms,
+            one_way_delay_ms=Delay(_core.check_distribution(delay, "one_way_delay_ms")),
             loss_probability=n.loss_probability or 0.0,
         )
 
