@@ -117,7 +117,7 @@ def with_links(network: Network, texts: Sequence[str] | None) -> Network:
 
 def node_of(text: str) -> int | str:
     """Parses a node's label, or a word such as "leader"."""
-    return int(text) if text.removeprefix("-").isdecimal() else text
+    return int(text) if re.fullmatch("0|-?[1-9][0-9]*", text) else text
 
 
 def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float | None]:
@@ -138,14 +138,11 @@ def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float 
     )
 
 
-def _parse_groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]:
+def _parse_groups(name: str, text: str, example: str) -> tuple[list[list[int | str]], float]:
     """Parses two or more groups of nodes and a time, such as "1,2/3,4@300ms"."""
     sides, at, time = text.partition("@")
-    try:
-        groups = [[int(node) for node in side.split(",")] for side in sides.split("/")]
-    except ValueError:
-        groups = []
-    if not at or len(groups) < 2:
+    groups = [[node_of(node.strip()) for node in side.split(",")] for side in sides.split("/")]
+    if not at or len(groups) < 2 or any("" in group for group in groups):
         raise ValueError(f"{name} {text!r}: must be groups of nodes and a time, such as {example}")
     return groups, duration_ms(name, time)
 
@@ -176,7 +173,11 @@ def _parse_option(protocol: str, text: str) -> tuple[str, Any]:
 def nodes_of(text: str) -> int | list[int | str]:
     """Parses a count of nodes, or their labels such as "alice,bob,carol" or "7,12,3"."""
     labels = [node_of(word.strip()) for word in text.split(",")]
-    return labels[0] if len(labels) == 1 and isinstance(labels[0], int) else labels
+    if len(labels) > 1:
+        return labels
+    if isinstance(labels[0], str):
+        raise ValueError(f"--nodes {text!r}: must be a number, or labels such as alice,bob,carol")
+    return labels[0]
 
 
 def protocol_of(name: str, nodes: NodesArgument, options: Sequence[str]) -> Protocol:
@@ -229,13 +230,6 @@ def count(name: str, text: str) -> int | str:
     raise ValueError(f"{name} {text!r}: must be a whole number of at least 0, or unlimited")
 
 
-def node_number(name: str, text: str) -> int:
-    """Parses a node. The command line numbers the nodes from 1."""
-    if not text.isdecimal():
-        raise ValueError(f"{name} {text!r}: must be the number of a node")
-    return int(text)
-
-
 def byte_count(name: str, text: str) -> int:
     """Parses a size such as 500MB or 2GB into a number of bytes."""
     match = re.fullmatch(r"(\d+(?:\.\d*)?)\s*([kKMG]?B|)", text.strip())
@@ -257,7 +251,7 @@ class Faults:
         list[str] | None,
         _repeatable_option(
             "NODE@TIME[:DOWN]",
-            "Crash a node (a number, leader, follower or random), such as leader@500ms. If DOWN "
+            "Crash a node (a label, leader, follower or random), such as leader@500ms. If DOWN "
             "is given, restart it that much later.",
         ),
     ] = None

@@ -13,6 +13,7 @@ from electionlab.cli.arguments import command_of, node_of, nodes_of, with_node_o
 from electionlab.cli.options import (
     AsJson,
     NodeOptions,
+    Nodes,
     PlotFile,
     ProtocolName,
     Quiet,
@@ -73,12 +74,7 @@ def check(
         options_from(_timing_model, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
     ],
     settings: Annotated[dict[str, Any], options_from(explore, _SEARCH_OPTIONS)],
-    nodes: Annotated[
-        str,
-        typer.Option(
-            "--nodes", "-n", metavar="N|A,B,C", help="The number of nodes, or their labels."
-        ),
-    ] = "3",
+    nodes: Nodes = "3",
     invariant: Annotated[
         list[str] | None,
         typer.Option(
@@ -124,8 +120,6 @@ def check(
       electionlab check raft -o 'mutations=["double_vote"]' --epoch 1 --copies 1 --save run.jsonl
     """  # noqa: D301
     check_output_files(plot=plot, save=save)
-    if not nodes.removeprefix("-").isdecimal() and "," not in nodes:
-        raise ValueError(f"--nodes {nodes!r}: must be a number, or labels such as alice,bob,carol")
     chosen, options = with_node_options(protocol, nodes_of(nodes), option)
 
     def is_given(names: str) -> bool:

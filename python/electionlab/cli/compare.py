@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from electionlab.cli.arguments import protocol_of, with_links
+from electionlab.cli.arguments import nodes_of, protocol_of, with_links
 from electionlab.cli.options import (
     AsJson,
     CsvFile,
@@ -47,7 +47,7 @@ def compare(
             "--requirements", help="Compare one protocol with the requirements of an election."
         ),
     ] = False,
-    nodes: Nodes = 5,
+    nodes: Nodes = "5",
     settings: Annotated[
         dict[str, Any], options_from(comparison.compare, "runs", timeout="timeout_ms")
     ],
@@ -92,9 +92,12 @@ def compare(
     """  # noqa: D301
     check_output_files(plot=plot, csv=csv)
     settings |= {"seed": seed, "threads": threads, "progress": False if quiet else None}
+    members = nodes_of(nodes)
     if not against_requirements:
         refuse_options(context, "a comparison without --requirements", _REQUIREMENTS_HEADING)
-        result = comparison.compare(protocols or None, nodes=nodes, **settings, **effort)
+        if not isinstance(members, int):
+            raise ValueError(f"--nodes {nodes!r}: must be a number, except with --requirements")
+        result = comparison.compare(protocols or None, nodes=members, **settings, **effort)
         _report_trade_offs(result, seed, as_json, csv, plot)
         return
     refuse_options(context, "a comparison with --requirements", _TRADE_OFFS)
@@ -105,7 +108,7 @@ def compare(
     if late:
         raise ValueError(f"--seconds {duration['seconds']:g}: must not end before {late[0]!r}")
     report = requirements(
-        protocol_of(protocols[0], nodes, option or []),
+        protocol_of(protocols[0], members, option or []),
         [*(fault or (() if actions else FAULTS))],
         plan={"actions": [action for _, _, action in actions]} if actions else None,
         network=with_links(network, link),

@@ -30,7 +30,6 @@ from electionlab.cli.arguments import (
     distribution,
     duration_ms,
     measurement,
-    node_number,
 )
 from electionlab.cli.output import reports_errors
 from electionlab.protocols.catalog import PROTOCOLS
@@ -40,7 +39,10 @@ from electionlab.protocols.catalog import PROTOCOLS
 ProtocolName = Annotated[
     str, typer.Argument(metavar="PROTOCOL", help=f"One of {', '.join(PROTOCOLS)}.")
 ]
-Nodes = Annotated[int, typer.Option("--nodes", "-n", help="Number of nodes.")]
+Nodes = Annotated[
+    str,
+    typer.Option("--nodes", "-n", metavar="N|A,B,C", help="The number of nodes, or their labels."),
+]
 NodeOptions = Annotated[
     list[str] | None,
     typer.Option(
@@ -90,7 +92,6 @@ _DELAY_PARSER, _MEASUREMENT_PARSER = (
     _Parser("TIME[:TIME]", measurement),
 )
 _BYTES_PARSER, _COUNT_PARSER = _Parser("BYTES", byte_count), _Parser("COUNT", count)
-_NODE_PARSER = _Parser("NODE", node_number)
 
 
 def _parser_for(name: str, annotation: Any) -> _Parser | None:
@@ -104,8 +105,6 @@ def _parser_for(name: str, annotation: Any) -> _Parser | None:
             if "Mapping[typing.Any, float]" in str(annotation)
             else _DELAY_PARSER
         )
-    if "NamesNode" in str(annotation):
-        return _NODE_PARSER
     if name.endswith("_ms"):
         return _SPAN_PARSER if "tuple" in str(annotation) else _TIME_PARSER
     if name.endswith("_bytes"):

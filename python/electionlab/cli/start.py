@@ -13,7 +13,14 @@ import typer
 from electionlab._core import run_scenario
 from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
 from electionlab._util.validation import no_such, whole_number
-from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
+from electionlab.cli.arguments import (
+    Faults,
+    duration_ms,
+    node_of,
+    nodes_of,
+    with_links,
+    with_node_options,
+)
 from electionlab.cli.options import (
     AsJson,
     Heading,
@@ -112,7 +119,7 @@ def run(
         ),
     ],
     *,
-    nodes: Annotated[Nodes, _PROTOCOL_HEADING] = 5,
+    nodes: Annotated[Nodes, _PROTOCOL_HEADING] = "5",
     seed: Annotated[Seed, _PROTOCOL_HEADING] = 0,
     option: Annotated[NodeOptions, _PROTOCOL_HEADING] = None,
     faults: Annotated[FaultOptions, _PROTOCOL_HEADING],
@@ -129,7 +136,7 @@ def run(
         _PROTOCOL_HEADING,
     ] = "",
     initial_leader: Annotated[
-        int | None,
+        str | None,
         typer.Option(metavar="NODE", help="Start with this node as the leader."),
         _PROTOCOL_HEADING,
     ] = None,
@@ -205,13 +212,13 @@ def run(
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
     network = with_links(network, link)
-    chosen, options = with_node_options(target, nodes, option)
+    chosen, options = with_node_options(target, nodes_of(nodes), option)
     cluster = Cluster(
         chosen,
         options=options,
         network=network,
         machine=machine,
-        initial_leader=initial_leader,
+        initial_leader=None if initial_leader is None else node_of(initial_leader),
         actions=[action for _, _, action in actions],
         one_leader_at_a_time=one_leader,
         seed=seed,

@@ -17,7 +17,7 @@ from electionlab import actions, delays, experiments
 from electionlab._util.optional import require
 from electionlab._util.untrusted import MAX_DEPTH, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import UsageWarning, meant, no_such, truth
-from electionlab.cli.arguments import links_between
+from electionlab.cli.arguments import links_between, node_of
 from electionlab.cli.options import AsJson, Heading, PlotFile, Threads, options_from, refuse_options
 from electionlab.cli.output import (
     check_output_files,
@@ -77,12 +77,13 @@ def read_toml(path: Path) -> dict[str, Any]:
 def _read_setting(value: Any) -> Any:
     """Converts a value from a TOML file to the form that the library expects.
 
-    Lists become tuples, and a table with a "kind" key becomes a `Delay`.
+    Lists become tuples, and a table with a "kind" key becomes a `Delay`. A key that is a whole
+    number becomes an int, because TOML has no other way to use a node's number as a key.
     """
     if isinstance(value, Mapping):
         if "kind" in value:
             return _read_delay(value)
-        return {name: _read_setting(each) for name, each in value.items()}
+        return {node_of(name): _read_setting(each) for name, each in value.items()}
     if isinstance(value, list):
         return tuple(_read_setting(each) for each in value)
     return value

@@ -6,6 +6,7 @@ import csv
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -296,7 +297,7 @@ def test_the_fig16_command_uses_the_chosen_model() -> None:
         ("run raft --pause @5", "--pause '@5'"),
         ("run raft --resume 1", "--resume '1'"),
         ("run raft --partition 1,2@5", "--partition '1,2@5': must be groups"),
-        ("run raft --partition 1/x@5", "--partition '1/x@5': must be groups"),
+        ("run raft --partition 1/@5", "--partition '1/@5': must be groups"),
         ("run raft --cut 1/2/3@5", "--cut '1/2/3@5': must be FROM/TO@TIME"),
         ("run raft --heal x", "--heal 'x'"),
         ("run raft --plot x.foo", "--plot 'x.foo': must end in one of .png, .svg, .pdf"),
@@ -503,3 +504,31 @@ def test_the_plot_and_the_trace_cannot_be_saved_to_the_same_file() -> None:
     assert result.returncode == 2
     assert result.stderr == "error: --trace 'a.png': must differ from the --plot file\n"
     assert not Path("a.png").exists()
+
+
+def test_run_takes_addresses_as_labels() -> None:
+    output = call(
+        *shlex.split(
+            "run raft -n 10.0.0.1,db.example:2379,::1 --initial-leader ::1 --crash ::1@100ms:1s "
+            "--partition 10.0.0.1,db.example:2379/::1@200ms --heal 1s --until 1s "
+            "--link '10.0.0.1/::1 delay=2ms' "
+            "-o db.example:2379.election_timeout_ms=90:95 --trace run.jsonl"
+        )
+    )
+    assert "db.example:2379" in output.stdout
+    assert el.Trace.load("run.jsonl").replay().leader == "db.example:2379"
+
+
+@pytest.mark.parametrize("nodes", [[1, 2, 3], ["10.0.0.1", "10.0.0.2", "db:2379"]])
+def test_a_sweep_file_takes_a_table_of_delays(nodes: list[Any]) -> None:
+    a, b, c = nodes
+    Path("regions.toml").write_text(f"""protocol = "raft"
+nodes = {nodes}
+trials = 2
+[network]
+round_trip_ms.east = {{ east = 1, west = [20, 30] }}
+regions = {{ "{a}" = "east", "{b}" = "east", "{c}" = "west" }}
+[over]
+"options.{b}.pre_vote" = [false, true]
+""")
+    call("sweep", "regions.toml", "--out", "regions.parquet", "--threads", "1")
