@@ -169,6 +169,11 @@ struct Action {
     [[nodiscard]] bool has_message() const {
         return kind >= ActionKind::deliver && kind <= ActionKind::delay;
     }
+    /// Whether the action is a fault of a node or a link, a command, or aimed at a role.
+    [[nodiscard]] bool needs_running_nodes() const {
+        return kind <= ActionKind::set_link || kind == ActionKind::command ||
+               target != Target::node;
+    }
     /// Completes a partition that has only one group, by adding all other nodes as the second
     /// group.
     void cut_from_all_others(NodeId actors);

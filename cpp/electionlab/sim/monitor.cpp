@@ -323,7 +323,9 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, st
     if (node == last_incumbent_ && gives_up(before, after)) {
         gave_up_ = true;
     }
-    if (before.leads() || !acting_.empty()) {
+    if (incumbent_ != no_node && !before.leads() && !after.leads() && live(before) == live(after)) {
+        update_agreement(state);
+    } else if (before.leads() || !acting_.empty()) {
         update(state, elected);
     }
 }

@@ -188,6 +188,8 @@ TEST_CASE("measures: a paused leader does not count as acting until it resumes",
     CHECK(t.monitor.measures().leader_changes == 0);  // it is the same node
     REQUIRE(t.monitor.failovers().size() == 1);
     CHECK(t.monitor.failovers()[0].by_fault);
+    CHECK(t.monitor.failovers()[0].successor == no_node);  // no quorum follows it yet
+    t.set_view(60, 2, Role::follower, 1, 1);
     CHECK(t.monitor.failovers()[0].successor == 1);
 }
 
@@ -402,8 +404,10 @@ TEST_CASE("measures: failures_survived counts the leaders that were lost to a fa
     t.set_view(30, 2, Role::leader, 2, 2);
     t.set_view(40, 2, Role::paused, 2, 2);
     t.set_view(50, 3, Role::leader, 3, 3);
-    CHECK(t.monitor.measures().failures_survived == 2);  // node 3 is the only live node
-    t.set_view(60, 3, Role::follower, no_node, 4);       // it steps down without a fault
+    CHECK(t.monitor.measures().failures_survived == 0);  // node 3 alone is no quorum
+    t.set_view(55, 1, Role::follower, 3, 3);
+    CHECK(t.monitor.measures().failures_survived == 2);
+    t.set_view(60, 3, Role::follower, no_node, 4);  // it steps down without a fault
     t.set_view(70, 3, Role::leader, 3, 5);
     CHECK(t.monitor.measures().failures_survived == 2);
 }

@@ -114,7 +114,9 @@ TEST_CASE("trials: the stages are measured from the crash, even if the next lead
         s.until(table.from_ms[i]);
         const auto earlier = s->monitor().failovers().size();
         s.act(Dict{{"action", "crash"}, {"node", "leader"}});
-        REQUIRE(s.until_leader(60'000));
+        while (s->monitor().incumbent() == no_node) {
+            s->step();
+        }
         REQUIRE(std::abs(s.now_ms() - table.from_ms[i] - table.elected_ms[i]) < 1e-6);
         REQUIRE(s.until_agreement(60'000));
         REQUIRE(std::abs(s.now_ms() - table.from_ms[i] - table.agreed_ms[i]) < 1e-6);
