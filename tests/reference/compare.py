@@ -1,0 +1,92 @@
+"""Compares the engine's measures of one scenario with the reference."""
+
+from __future__ import annotations
+
+import math
+import warnings
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import electionlab as el
+from electionlab.sweeps.replay import start_trial
+from tests.reference.measures import Run
+from tests.reference.scenarios import Scenario
+
+
+class Comparison(NamedTuple):
+    cluster: el.Cluster
+    experiment: Any  #: None if a script drove the cluster.
+    causes: Counter[str]  #: The number of failovers by their cause.
+    differences: list[str]
+
+
+def differences(name: str, engine: Any, reference: Any) -> Iterator[str]:
+    if isinstance(reference, dict):
+        for key in {**reference, **engine}:
+            yield from differences(f"{name}.{key}", engine.get(key), reference.get(key))
+    elif isinstance(reference, list) and len(engine) == len(reference):
+        for i, pair in enumerate(zip(engine, reference, strict=True)):
+            yield from differences(f"{name}[{i}]", *pair)
+    elif engine != reference:
+        are_times = isinstance(engine, float) and isinstance(reference, float)
+        if not (are_times and abs(engine - reference) < 1e-7):
+            yield f"{name}: the engine has {engine}, the reference {reference}"
+
+
+def engine_metrics(cluster: el.Cluster) -> dict[str, Any]:
+    metrics = {**cluster.metrics, "leader": cluster.leader}
+    del metrics["seed"]
+    messages = metrics["messages"]
+    flat = {**messages["dropped"], "leader_share": messages["leader_share"]}
+    for word in ("sent", "delivered"):
+        flat[word] = messages[word]
+        flat.update({(word, kind): n[word] for kind, n in messages["by_kind"].items()})
+        flat.update({(word, n["node"]): n[word] for n in messages["by_node"]})
+    return {**metrics, "messages": {key: n for key, n in flat.items() if n}}
+
+
+def row_differences(
+    point: Any, experiment: Any, trial: int, cluster: el.Cluster, run: Run
+) -> Iterator[str]:
+    start = start_trial(point, trial, record=False).cluster
+    from_step = start.event_count if experiment.measured()[0] >= 0 else 0
+    steps = [entry["after"] + 1 for entry in cluster._recipe()["journal"] if "do" in entry]
+    expected = run.row(experiment, from_step, steps)
+    for name, column in point.work.run(point.seed, 0, trial + 1).items():
+        value = column[trial].item()
+        if name in ("old_leader", "leader"):
+            value = [None, *cluster.labels][int(value)]
+        elif math.isnan(value):
+            value = None
+        if expected["measured"] or name in expected:
+            yield from differences(f"row.{name}", value, expected[name])
+
+
+def compare(seed: int) -> Comparison:
+    """Runs the scenario with this seed. One in three is a trial of a sweep."""
+    with warnings.catch_warnings():
+        # Random faults often have no effect, and some break an invariant.
+        warnings.simplefilter("ignore", el.types.UsageWarning)
+        scenario = Scenario(seed)
+        if seed % 3:
+            cluster, experiment = scenario.cluster(), None
+            run, found = Run(cluster), []
+        else:
+            experiment = scenario.experiment()
+            result = scenario.sweep(experiment)
+            trial = int(result.column("trial")[-1])
+            cluster = result.cluster(0, trial)
+            run = Run(cluster)
+            found = list(row_differences(result.points[0], experiment, trial, cluster, run))
+    found += differences("cluster", engine_metrics(cluster), run.metrics())
+    return Comparison(cluster, experiment, Counter(map(run.cause, run.losses)), found)
+
+
+def summary(seed: int) -> tuple[Counter[str], list[str]]:
+    """Returns the causes and the differences. An error is a difference, so that its seed shows."""
+    try:
+        found = compare(seed)
+    except Exception as error:
+        return Counter(), [f"error: {error!r}"]
+    return found.causes, found.differences

@@ -1,0 +1,316 @@
+"""The definitions of docs/reference/measures.md, written a second time from that page alone.
+
+Keep this file independent: change it when the page changes, and never to match the engine's code.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Callable, Iterator
+from functools import cached_property
+from itertools import pairwise
+from typing import Any
+
+import electionlab as el
+from tests.reference.states import Node, State, read_states, rows_of
+
+
+class Run:
+    """The measures of a finished run. A moment is an index into `states`."""
+
+    def __init__(self, cluster: el.Cluster) -> None:
+        self.trace = cluster.trace
+        self.states = read_states(cluster, self.trace)
+        self.rules = self.states[0].rules
+        self.end = len(self.states) - 1
+
+    def ms(self, start: int, stop: int | None) -> float | None:
+        return None if stop is None else (self.states[stop].ns - self.states[start].ns) / 1e6
+
+    def first(self, holds: Callable[[int], Any], start: int = 0, stop: Any = None) -> int | None:
+        return next(filter(holds, range(self.end + 1)[start:stop]), None)
+
+    def entries(self, role: str) -> Iterator[tuple[int, Node, int, bool]]:
+        """Yields (moment, node, epoch, only resumes) when a node takes a role or a new epoch in it."""
+        awake = {}
+        for i, (before, state) in enumerate(pairwise(self.states), 1):
+            for node in self.rules.machines:
+                old, new = before.views[node], state.views[node]
+                if old is not new and new.role != "paused":
+                    if new.role == role and (old.role, old.epoch) != (role, new.epoch):
+                        yield i, node, new.epoch, awake.get(node) == (role, new.epoch)
+                    awake[node] = new.role, new.epoch
+
+    @cached_property
+    def leaderships(self) -> list[tuple[int, Node, int, bool]]:
+        return list(self.entries("leader"))
+
+    @cached_property
+    def elected(self) -> dict[int, Node]:
+        return {i: node for i, node, _, resumes in self.leaderships if not resumes}
+
+    # --- Failovers --------------------------------------------------------------------------------
+
+    @cached_property
+    def incumbents(self) -> list[Node | None]:
+        found, incumbent, epoch = [], None, 0
+        for i, state in enumerate(self.states):
+            able = {n: state.views[n].epoch for n in state.acting if not state.is_cut_off(n)}
+            new = self.elected.get(i)
+            if new in able and not (incumbent in able and able[incumbent] > able[new]):
+                incumbent = new
+            elif incumbent not in able:
+                incumbent = state.preferred(
+                    n
+                    for n in able
+                    if state.is_followed(n) or (not self.rules.quorums and able[n] >= epoch)
+                )
+            epoch = able.get(incumbent, epoch)
+            found.append(incumbent)
+        return found
+
+    @cached_property
+    def losses(self) -> list[int]:
+        """The moments at which a failover begins."""
+        return [i + 1 for i in range(self.end) if self.is_led(i) and not self.is_led(i + 1)]
+
+    def is_led(self, i: int) -> bool:
+        return self.incumbents[i] is not None
+
+    def is_followed(self, i: int) -> bool:
+        return self.is_led(i) and self.states[i].is_followed(self.incumbents[i])
+
+    def is_agreed(self, i: int) -> bool:
+        state, leader = self.states[i], self.incumbents[i]
+        return self.is_led(i) and state.all_follow(leader, state.reached(leader))
+
+    def is_detected(self, i: int, old: Node) -> bool:
+        before, state = self.states[i - 1 : i + 1]
+        left = before.followers(old) - state.followers(old) - {old}
+        return self.is_led(i) or any(
+            (node in left or state.views[node].role == "candidate") and not state.in_minority(node)
+            for node in state.live & state.members
+        )
+
+    def stages(self, lost: int, stop: int | None = None) -> dict[str, int | None]:
+        old = self.incumbents[lost - 1]
+        return {
+            "detection_ms": self.first(lambda i: self.is_detected(i, old), lost, stop),
+            "elected_ms": self.first(self.is_led, lost, stop),
+            "followed_ms": self.first(self.is_followed, lost, stop),
+            "agreed_ms": self.first(self.is_agreed, lost, stop),
+        }
+
+    def cause(self, lost: int) -> str:
+        state, old = self.states[lost], self.incumbents[lost - 1]
+        stall = "paused" if old in state.paused else "stalled"
+        causes = {"down": "crashed", "paused": stall, "leader": "cut off"}
+        return causes.get(state.views[old].role, "stepped down")
+
+    def failovers(self) -> Iterator[dict[str, Any]]:
+        for lost, following in pairwise([*self.losses, None]):
+            stages = self.stages(lost, following)
+            elected = stages["elected_ms"]
+            yield {
+                "lost_ms": self.ms(0, lost),
+                "leader": self.incumbents[lost - 1],
+                "by_fault": self.cause(lost) != "stepped down",
+                "successor": None if elected is None else self.incumbents[elected],
+                "election_ms": self.ms(stages["detection_ms"], elected),
+                **{name: self.ms(lost, i) for name, i in stages.items()},
+            }
+
+    # --- Downtime, split brain, recovery and commits ----------------------------------------------
+
+    def totals(self, start: int = 0) -> dict[str, float | None]:
+        spans = [(a, b.ns - a.ns) for a, b in pairwise(self.states[start:]) if b.ns > a.ns]
+
+        def total(holds: Callable[[State], bool]) -> float:
+            return sum(ns for state, ns in spans if holds(state)) / 1e6
+
+        return {
+            "elapsed_ms": self.ms(start, self.end),
+            "no_leader_ms": total(lambda s: not s.acting),
+            "no_majority_leader_ms": total(lambda s: not any(map(s.is_followed, s.acting))),
+            "no_agreed_leader_ms": total(lambda s: not s.agreement),
+            "no_connected_leader_ms": None
+            if self.rules.is_graph
+            else total(lambda s: not any(map(s.is_connected, s.acting))),
+            "split_brain_ms": total(lambda s: len(s.acting) > 1),
+            "no_commit_ms": self.no_commit_ms(start),
+        }
+
+    def recovery_ms(self) -> float | None:
+        if not self.states[-1].agreement:
+            return None
+        began = max(b.ns for a, b in pairwise(self.states) if not a.agreement)
+        return max(0, began - self.states[-1].disturbed_ns) / 1e6
+
+    @cached_property
+    def logs(self) -> list[tuple[int, int] | None]:
+        """At each moment, how many entries the leader has, and how many it has committed."""
+        return [state.logs.get(state.preferred(state.acting)) for state in self.states]
+
+    def waits(self) -> Iterator[tuple[int, int]]:
+        began, committed = 0, 0
+        for i, log in enumerate(self.logs):
+            if log and began is not None and (log[1] > committed or log[0] == log[1]):
+                yield began, i
+                began = None
+            if began is None and (not log or log[0] > log[1]):
+                began = i
+            committed = max(committed, log[1]) if log else committed
+        if began is not None:
+            yield began, self.end
+
+    def no_commit_ms(self, start: int) -> float | None:
+        if not self.states[-1].proposed:
+            return None
+        return sum(
+            self.ms(max(a, start), max(b, start))
+            for a, b in self.waits()
+            if None in self.logs[a:b] or self.ms(a, b) >= 100
+        )
+
+    # --- Stability, votes and messages ------------------------------------------------------------
+
+    def leader_changes(self) -> Iterator[tuple[int, bool, bool]]:
+        """Yields (moment, is a false election, is unexplained) for each change of leader."""
+        holder, since, gave_up = None, -1, False
+        for i, (before, state) in enumerate(pairwise(self.states), 1):
+            new = self.elected.get(i)
+            if holder is not None and not gave_up:
+                was, now = before.views[holder], state.views[holder]
+                if was.role in ("leader", "paused") and now.role not in ("leader", "paused"):
+                    is_deposed = now.epoch > was.epoch or now.leader not in (None, holder)
+                    gave_up = now.role == "down" or not is_deposed
+                    if now.leader in state.acting:
+                        new = now.leader
+                gave_up = gave_up or now.role == "down"
+            if new is not None:
+                if holder not in (None, new):
+                    yield i, i in self.elected and not gave_up, state.disturbed_row <= since
+                holder, since, gave_up = new, state.row, False
+
+    def counts(self, stop: int) -> dict[str, int]:
+        """Counts what happened before the moment `stop`."""
+        ran = [e for i, _, e, resumes in self.entries("candidate") if i < stop and not resumes]
+        led = [epoch for i, _, epoch, _ in self.leaderships if i < stop]
+        epochs = set(ran) - {0} if self.rules.has_epochs else set()
+        changes = [change for change in self.leader_changes() if change[0] < stop]
+        return {
+            "leaderships": len(led),
+            "leader_changes": len(changes),
+            "false_elections": sum(is_false for _, is_false, _ in changes),
+            "unexplained_changes": sum(unexplained for _, _, unexplained in changes),
+            "candidacies": len(ran),
+            "epochs_with_candidates": len(epochs),
+            "epochs_won": len(epochs & set(led)),
+            "split_votes": sum(epoch < max(epochs) for epoch in epochs - set(led)),
+        }
+
+    def messages(self) -> dict[str, Any]:
+        trace, columns = self.trace, self.trace.columns
+        labels, names = [None, *trace.labels], trace.message_kinds
+        changed = [state.row for state in self.states]
+        found: dict[Any, Any] = Counter()
+        at_leader = 0
+        for word, kind in (("sent", "send"), ("delivered", "deliver")):
+            rows = rows_of(trace, kind)
+            nodes = [labels[rank] for rank in columns["node"][rows].tolist()]
+            found[word] = len(rows)
+            found.update((word, node) for node in nodes)
+            found.update((word, names[k]) for k in columns["message_kind"][rows].tolist())
+            for row, node in zip(rows, nodes, strict=True):
+                at_leader += node in self.states[bisect_left(changed, row) - 1].acting
+        found.update(trace[i]["reason"] for i in rows_of(trace, "drop"))
+        found["leader_share"] = at_leader / max(1, found["sent"] + found["delivered"])
+        return dict(+found)
+
+    def metrics(self) -> dict[str, Any]:
+        """Returns `cluster.metrics` and `cluster.leader`."""
+        states, failovers = self.states, list(self.failovers())
+        agreed = [k for k, f in enumerate(failovers, 1) if f["agreed_ms"] is not None]
+        return {
+            "leader": states[-1].preferred(states[-1].acting),
+            "first_leader_ms": self.ms(0, self.first(lambda i: states[i].acting)),
+            "first_agreement_ms": self.ms(0, self.first(lambda i: states[i].agreement)),
+            "recovery_ms": self.recovery_ms(),
+            "failovers": failovers,
+            "failures_survived": sum(f["by_fault"] for f in failovers[: max(agreed, default=0)]),
+            "messages": self.messages(),
+            **self.totals(),
+            **self.counts(self.end),
+        }
+
+    # --- The columns of a sweep -------------------------------------------------------------------
+
+    def moment(self, step: int) -> int:
+        return self.first(lambda i: self.states[i].step >= step)
+
+    def trial_losses(self, is_warm: bool, has_actions: bool) -> list[int]:
+        """Returns the losses that do not belong to the first election."""
+        return [
+            lost
+            for lost in self.losses
+            if is_warm
+            or self.first(self.is_agreed, 0, lost)
+            or (has_actions and self.cause(lost) != "stepped down")
+        ]
+
+    def trial_stages(self, losses: list[int], start: int, fault: int) -> dict[str, Any]:
+        later = [lost for lost in losses if lost >= fault]
+        if later:
+            times = {name: self.ms(later[0], i) for name, i in self.stages(later[0]).items()}
+            return {**times, "old_leader": self.incumbents[later[0] - 1]}
+        old_leader = self.incumbents[max(0, fault - 1)]
+        stages = dict.fromkeys(["detection_ms", "elected_ms", "followed_ms", "agreed_ms"])
+        if losses and not self.first(self.is_agreed, losses[-1], fault):
+            stages, old_leader = self.stages(losses[-1]), self.incumbents[losses[-1] - 1]
+        elif not self.first(self.is_agreed, 0, fault):
+            stages.update(elected_ms=self.first(self.is_led), agreed_ms=self.first(self.is_agreed))
+        times = {k: self.ms(start, i) if i and i >= start else None for k, i in stages.items()}
+        return {**times, "old_leader": old_leader}
+
+    def first_commit(self, start: int) -> int | None:
+        """The moment at which an entry commits that the leader did not have at `start`."""
+        if not self.rules.has_log:
+            return None
+        had = next((log[0] for log in self.logs[start::-1] if log), 0)
+        return self.first(lambda i: self.logs[i] and self.logs[i][1] > had, start)
+
+    def row(self, experiment: Any, from_step: int, action_steps: list[int]) -> dict[str, Any]:
+        """Returns a trial's columns, given the events at which its experiment acted."""
+        start, last = self.moment(from_step), self.states[-1]
+        fault = self.moment(from_step or min(action_steps, default=0))
+        if experiment.measured()[1] and from_step not in [self.states[i].step for i in self.losses]:
+            return {"measured": 0, "elected_ms": None, "no_leader_ms": None, "messages": 0}
+        is_warm = getattr(experiment, "leader", None) is not None
+        losses = self.trial_losses(is_warm, bool(action_steps))
+        before, after = self.counts(start), self.counts(self.end)
+        del after["unexplained_changes"], after["epochs_won"]
+        committed = self.first_commit(start)
+        goal = {
+            "elected": self.is_led,
+            "agreed": self.is_agreed,
+            "committed": lambda i: committed is not None and i >= committed,
+            "horizon": lambda i: False,
+        }[experiment.until]
+        reached = self.first(
+            lambda i: (i == self.end or self.states[i + 1].step > self.states[i].step) and goal(i),
+            self.moment(max(action_steps, default=0)),
+        )
+        return {
+            "measured": 1,
+            "censored": reached is None and experiment.until != "horizon",
+            "event_count": last.step if reached is None else self.states[reached].step,
+            "from_ms": self.ms(0, start),
+            "leader": last.preferred(last.acting) if self.is_led(self.end) else None,
+            "committed_ms": self.ms(start, committed),
+            "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
+            "violated": bool(rows_of(self.trace, "violation")),
+            **self.trial_stages(losses, start, fault),
+            **self.totals(start),
+            **{name: after[name] - before[name] for name in after},
+        }
