@@ -32,7 +32,7 @@ class Run:
         return next(filter(holds, range(self.end + 1)[start:stop]), None)
 
     def entries(self, role: str) -> Iterator[tuple[int, Node, int, bool]]:
-        """Yields (moment, node, epoch, only resumes) when a node takes a role or a new epoch in it."""
+        """Yields (moment, node, epoch, only resumes) when a node takes a role or a new epoch."""
         awake = {}
         for i, (before, state) in enumerate(pairwise(self.states), 1):
             for node in self.rules.machines:
@@ -165,7 +165,7 @@ class Run:
             yield began, self.end
 
     def no_commit_ms(self, start: int) -> float | None:
-        if not self.states[-1].proposed:
+        if self.states[-1].proposed_row < max(0, self.states[start].row):
             return None
         return sum(
             self.ms(max(a, start), max(b, start))
@@ -175,23 +175,27 @@ class Run:
 
     # --- Stability, votes and messages ------------------------------------------------------------
 
+    def gives_up(self, i: int, node: Node) -> bool:
+        """Whether a leader crashes at this moment, or steps down by itself."""
+        was, now = self.states[i - 1].views[node], self.states[i].views[node]
+        if self.rules.has_epochs:
+            is_deposed = now.epoch > was.epoch or now.leader not in (None, node)
+        else:
+            steps = self.trace.columns["step"][rows_of(self.trace, "deliver")]
+            is_deposed = self.states[i].step in steps
+        return now.role == "down" or not is_deposed
+
     def leader_changes(self) -> Iterator[tuple[int, bool, bool]]:
         """Yields (moment, is a false election, is unexplained) for each change of leader."""
-        holder, since, gave_up = None, -1, False
-        for i, (before, state) in enumerate(pairwise(self.states), 1):
-            new = self.elected.get(i)
-            if holder is not None and not gave_up:
-                was, now = before.views[holder], state.views[holder]
-                if was.role in ("leader", "paused") and now.role not in ("leader", "paused"):
-                    is_deposed = now.epoch > was.epoch or now.leader not in (None, holder)
-                    gave_up = now.role == "down" or not is_deposed
-                    if now.leader in state.acting:
-                        new = now.leader
-                gave_up = gave_up or now.role == "down"
-            if new is not None:
-                if holder not in (None, new):
-                    yield i, i in self.elected and not gave_up, state.disturbed_row <= since
-                holder, since, gave_up = new, state.row, False
+        reigns = [(i, node) for i, node in enumerate(self.incumbents) if node is not None]
+        for (last, old), (i, new) in pairwise(reigns):
+            if old != new:
+                won = {node: k for k, node in self.elected.items() if k <= last}
+                roles = {k: self.states[k].views[old].role for k in range(last, i + 1)}
+                ends = [k for k, role in roles.items() if role not in ("leader", "paused")]
+                is_newer = any(won[old] < k <= i and n == new for k, n in self.elected.items())
+                is_false = is_newer and not (ends and self.gives_up(ends[0], old))
+                yield i, is_false, self.states[i].disturbed_row < self.states[won[old]].row
 
     def counts(self, stop: int) -> dict[str, int]:
         """Counts what happened before the moment `stop`."""
@@ -277,7 +281,7 @@ class Run:
         """The moment at which an entry commits that the leader did not have at `start`."""
         if not self.rules.has_log:
             return None
-        had = next((log[0] for log in self.logs[start::-1] if log), 0)
+        had = next((log[0] for log in reversed(self.logs[:start]) if log), 0)
         return self.first(lambda i: self.logs[i] and self.logs[i][1] > had, start)
 
     def row(self, experiment: Any, from_step: int, action_steps: list[int]) -> dict[str, Any]:
@@ -297,10 +301,16 @@ class Run:
             "committed": lambda i: committed is not None and i >= committed,
             "horizon": lambda i: False,
         }[experiment.until]
+        last_action = self.moment(max(action_steps, default=0))
         reached = self.first(
             lambda i: (i == self.end or self.states[i + 1].step > self.states[i].step) and goal(i),
-            self.moment(max(action_steps, default=0)),
+            last_action,
         )
+        totals = self.totals(start)
+        if reached is None:
+            later = [self.ms(start, lost) for lost in losses if lost >= fault]
+            extra = later[0] if later and experiment.until in ("elected", "agreed") else 0
+            totals["elapsed_ms"] = max(extra + experiment.horizon_ms, self.ms(start, last_action))
         return {
             "measured": 1,
             "censored": reached is None and experiment.until != "horizon",
@@ -311,6 +321,6 @@ class Run:
             "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
             "violated": bool(rows_of(self.trace, "violation")),
             **self.trial_stages(losses, start, fault),
-            **self.totals(start),
+            **totals,
             **{name: after[name] - before[name] for name in after},
         }

@@ -25,7 +25,7 @@ def timeout_ms(protocol: Any) -> float:
 
 
 class Scenario(random.Random):
-    """Its times are multiples of the protocol's timeout, so that all runs are about equally short."""
+    """Its times are multiples of the protocol's timeout, so that all runs are short."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)

@@ -16,6 +16,7 @@ Node = int | str
 Link = tuple[Node, Node]
 
 QUORUM_OPTIONS = {"quorum", "prepare_quorum", "accept_quorum"}
+LEADING = ("leader", "paused")
 WITH_LOG = {"raft_log", "multi_paxos", "viewstamped", "zab"}
 #: The notes with which a node accepts a command that may change the leader or the members.
 ACCEPTS_REQUEST = {"hands_over", "accepts_change", "cancels_elector", "deletes_lease"}
@@ -63,7 +64,7 @@ class Rules:
 
 @dataclass
 class State:
-    """The cluster after one change. It lasts until the next state, which may be at the same time."""
+    """The cluster after one change. It lasts until the next state, possibly for no time."""
 
     rules: Rules
     views: dict[Node, View]
@@ -79,7 +80,7 @@ class State:
     row: int = -1
     disturbed_row: int = -1  #: The row of the last fault, repair or request.
     disturbed_ns: int = 0
-    proposed: bool = False
+    proposed_row: int = -1  #: The row at which a leader last accepted a proposal.
 
     @cached_property
     def live(self) -> set[Node]:
@@ -190,6 +191,8 @@ def effect(state: State, row: el.types.Row, trace: el.Trace) -> dict[str, Any] |
     """Returns what a fault, repair or request changes apart from views. Other actions give None."""
     node, fields = row.get("node"), row.get("fields", {})
     is_down = node is None or (state.views[node].role == "down" and node not in state.unstarted)
+    if node is None and row["action"] not in ("cut", "partition", "heal", "set_link"):
+        return None
     match row["action"]:
         case "crash" if not is_down:
             return {"unstarted": state.unstarted - {node}, "paused": state.paused - {node}}
@@ -226,14 +229,16 @@ def leader_snapshots(cluster: el.Cluster, trace: el.Trace) -> dict[int, el.types
     """
     columns, leader = trace.columns, trace.roles.index("leader")
     rows = {}
-    for i in rows_of(trace, "note", "write")[::-1] + rows_of(trace, "view")[::-1]:
+    for i in rows_of(trace, "note", "write", "action")[::-1] + rows_of(trace, "view")[::-1]:
         if columns["role"][i] == leader:
             rows[int(columns["step"][i])] = i
     past, found = cluster.fork(), {}
     for step, i in sorted(rows.items(), reverse=True):
         if past.event_count > step:
             past.undo(past.event_count - step)
-        found[i] = past.node(trace[i]["node"])
+        node = past.node(trace[i]["node"])
+        if node.role in LEADING:
+            found[i] = node
     return found
 
 
@@ -250,13 +255,14 @@ def read_states(cluster: el.Cluster, trace: el.Trace) -> list[State]:
             new["views"] = {**state.views, node: view}
             if view.role not in ("down", "paused"):
                 new["unstarted"] = state.unstarted - {node}
-        elif row["kind"] == "action" and trace.action(i):
-            if (changes := effect(state, row, trace)) is not None:
-                new = {**changes, "disturbed_row": i, "disturbed_ns": row["time_ns"]}
+        elif row["kind"] == "action" and (changes := effect(state, row, trace)) is not None:
+            new = {**changes, "disturbed_row": i, "disturbed_ns": row["time_ns"]}
         if i in snapshots:
             log, disk = snapshots[i].log, snapshots[i].disk
             new["logs"] = {**state.logs, node: (len(log), sum(e.committed for e in log))}
-            new["proposed"] = state.proposed or any(e.label != "no-op" for e in log)
+            had = state.logs.get(node, (0, 0))[0]
+            if len(log) > had and state.views[node].role in LEADING:
+                new["proposed_row"] = i
             if "configurations" in disk and row["epoch"] >= highest_epoch:
                 highest_epoch, last = row["epoch"], disk["configurations"][-1]["members"]
                 new["voters"] = [set(last[key]) for key in ("voters", "old_voters") if last[key]]

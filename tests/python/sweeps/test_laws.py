@@ -1,0 +1,142 @@
+"""Laws that relate the measures of different runs, so that they need no reference."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+import pytest
+
+import electionlab as el
+from electionlab import actions, experiments
+from tests.reference.scenarios import timeout_ms
+from tests.support import FAIL_OVER
+
+PRESETS = {name: preset.make(3) for name, preset in el.presets.items()}
+PROTOCOLS = {
+    **{kind.__name__: kind(3) for kind in FAIL_OVER},
+    "CheckQuorum": el.Raft(3, check_quorum=True),
+    "RaftLog with CheckQuorum": el.RaftLog(3, check_quorum=True, pre_vote=True),
+    **PRESETS,
+}
+WITH_QUORUM = [n for n, p in PROTOCOLS.items() if el.Cluster(p, seed=0).quorum_kind != "none"]
+
+
+def trials(protocol: Any, experiment: Any, count: int, **settings: Any) -> Any:
+    return el.sweep(protocol, experiment=experiment, trials=count, threads=1, **settings)
+
+
+def assert_same_distribution(one: Any, other: Any, measure: str) -> None:
+    """The test of Kolmogorov and Smirnov, which fails by chance once in 100,000 times."""
+    a, b = (np.sort(result[measure]) for result in (one, other))
+    values = np.concatenate([a, b])
+    gaps = a.searchsorted(values, "right") / len(a) - b.searchsorted(values, "right") / len(b)
+    limit = math.sqrt(math.log(2 / 1e-5) / 2 * (1 / len(a) + 1 / len(b)))
+    assert abs(gaps).max() < limit, (measure, a.mean(), b.mean())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("experiment", ["leader_crash", "pause", "partition", "cold_start"])
+@pytest.mark.parametrize("odd", ["link", "machine", "options"])
+@pytest.mark.parametrize("kind", [el.Raft, el.RaftLog, el.Lease, el.ZkLock])
+def test_renaming_or_reordering_the_nodes_changes_no_distribution(
+    kind: Any, odd: str, experiment: str
+) -> None:
+    def run(nodes: list[Any], special: Any) -> Any:
+        protocol, settings = kind(nodes), {}
+        if odd == "link":
+            others = [n for n in el.Cluster(protocol, seed=0).labels if n != special]
+            far = el.Link(one_way_delay_ms=(25, 35))
+            settings["network"] = el.Network(links={(special, n): far for n in others})
+        elif odd == "machine":
+            settings["machines"] = {special: el.Machine(processing_ms=(5, 15))}
+        elif "priorities" in protocol.options:
+            priorities = {n: 100 if n == special else 50 for n in nodes}
+            protocol = kind(sorted(nodes), priorities=priorities).replace(nodes=nodes)
+        else:
+            own = {"retry_interval_ms": (5, 10)} if kind is el.Lease else {"rejoin_delay_ms": 100}
+            settings["options"] = {special: own}
+        return trials(protocol, getattr(experiments, experiment)(), 600, **settings)
+
+    first = run([1, 2, 3], 1)
+    for other in run(["a", "b", "z"], "z"), run([3, 1, 2], 1):
+        for measure in set(experiments.Experiment.measures) - {"old_leader", "leader"}:
+            assert_same_distribution(first, other, measure)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", WITH_QUORUM)
+def test_a_successor_takes_as_long_after_an_isolation_as_after_a_crash(name: str) -> None:
+    protocol, unit = PROTOCOLS[name], timeout_ms(PROTOCOLS[name])
+    # Messages are so fast that hardly any is in flight at the fault.
+    network = el.Network(one_way_delay_ms=(0.1, 0.2))
+    ends = {"measure_from": 0, "leader": 1, "horizon_ms": 50 * unit}
+    crashed, isolated = (
+        trials(
+            protocol,
+            experiments.schedule([((unit, 2 * unit), fault)], **ends),
+            600,
+            network=network,
+        )
+        for fault in (actions.crash(1), actions.isolate(1))
+    )
+    assert np.isfinite(crashed["elected_ms"]).all()
+    for measure in ("detection_ms", "elected_ms", "agreed_ms"):
+        assert_same_distribution(crashed, isolated, measure)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", PRESETS)
+def test_the_default_experiment_equals_a_crash_at_any_moment_of_a_long_run(name: str) -> None:
+    protocol, unit = PRESETS[name], timeout_ms(PRESETS[name])
+    crash = ((10 * unit, 20 * unit), actions.crash("leader"))
+    late = experiments.schedule([crash], measure_from=0, horizon_ms=50 * unit)
+    default, long_run = trials(protocol, None, 10_000), trials(protocol, late, 3000)
+    for measure in ("detection_ms", "elected_ms", "agreed_ms"):
+        assert_same_distribution(default, long_run, measure)
+
+
+@pytest.mark.parametrize("fault", ["leader_crash", "pause", "partition"])
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_a_longer_fault_does_not_change_an_election_that_had_ended(name: str, fault: str) -> None:
+    protocol, unit = PROTOCOLS[name], timeout_ms(PROTOCOLS[name])
+    length = "restart_after_ms" if fault == "leader_crash" else "lasting_ms"
+    experiment = getattr(experiments, fault)(horizon_ms=20 * unit)
+    over = {f"experiment.{length}": [3 * unit, 6 * unit]}
+    result = trials(protocol, experiment, 10, over=over, common_random_numbers=True)
+    for measure in ("detection_ms", "elected_ms", "agreed_ms"):
+        short, long = (result.column(measure, point=point) for point in (0, 1))
+        ended = np.fmin(short, long) < 3 * unit
+        assert ended.any()
+        assert np.array_equal(short[ended], long[ended])
+
+
+def is_calm(cluster: el.Cluster) -> bool:
+    metrics = cluster.metrics
+    return metrics["leaderships"] == 1 and not (metrics["candidacies"] or metrics["no_leader_ms"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_an_initial_leader_survives_every_delay_that_a_running_cluster_survives(name: str) -> None:
+    protocol, unit = PROTOCOLS[name], timeout_ms(PROTOCOLS[name])
+
+    def start(delay_ms: float, seed: int) -> el.Cluster:
+        network = el.Network(one_way_delay_ms=delay_ms)
+        leader = experiments.leader_crash().initial_leader(protocol)
+        return el.Cluster(protocol, network=network, initial_leader=leader, seed=seed, record=False)
+
+    running, survived = start(1, seed=0), []
+    for delay_ms in np.arange(0.02, 2, 0.02) * unit:
+        running.set_link(el.Link(one_way_delay_ms=delay_ms))
+        running.run_for(20 * unit)
+        if not is_calm(running):
+            break
+        survived.append(delay_ms)
+    assert len(survived) > 1
+    # The last delay is at the limit, where chance decides.
+    for seed, delay_ms in enumerate(survived[:-1]):
+        fresh = start(delay_ms, seed)
+        fresh.run(10 * unit)
+        assert is_calm(fresh), delay_ms
