@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import electionlab as el
-from electionlab.sweeps.replay import start_trial
-from tests.reference.measures import Run
-from tests.reference.scenarios import Scenario
+from electionlab import _core
+from tests.reference.measures import Act, Run
+from tests.reference.scenarios import Scenario, lacks_target
 
 
 class Comparison(NamedTuple):
@@ -46,13 +46,26 @@ def engine_metrics(cluster: el.Cluster) -> dict[str, Any]:
     return {**metrics, "messages": {key: n for key, n in flat.items() if n}}
 
 
+def acts_of(point: Any, trial: int) -> dict[int, Act]:
+    """Returns the experiment's actions by their index, in the order in which they are due."""
+    form, acts = point.work.experiment, {}
+    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol)
+    for at_ms, index in _core.action_times(form, point.seed, trial):
+        action = form["moments"][index]["action"]
+        if isinstance(action, list):
+            action = action[trial % len(action)]
+        cluster.run(at_ms)
+        is_skipped, before = lacks_target(action, cluster), cluster.event_count
+        if not is_skipped:
+            cluster.act(action)
+        acts[index] = Act(cluster.now, before if is_skipped else before + 1, is_skipped)
+    return acts
+
+
 def row_differences(
     point: Any, experiment: Any, trial: int, cluster: el.Cluster, run: Run
 ) -> Iterator[str]:
-    start = start_trial(point, trial, record=False).cluster
-    from_step = start.event_count if experiment.measured()[0] >= 0 else 0
-    steps = [entry["after"] + 1 for entry in cluster._recipe()["journal"] if "do" in entry]
-    expected = run.row(experiment, from_step, steps)
+    expected = run.row(experiment, acts_of(point, trial))
     for name, column in point.work.run(point.seed, 0, trial + 1).items():
         value = column[trial].item()
         if name in ("old_leader", "leader"):

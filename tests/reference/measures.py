@@ -10,10 +10,18 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cached_property
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 import electionlab as el
 from tests.reference.states import Node, State, read_states, rows_of
+
+
+class Act(NamedTuple):
+    """An action of an experiment. One that is aimed at a missing leader is skipped."""
+
+    at_ms: float
+    step: int
+    is_skipped: bool
 
 
 class Run:
@@ -50,6 +58,10 @@ class Run:
     def elected(self) -> dict[int, Node]:
         return {i: node for i, node, _, resumes in self.leaderships if not resumes}
 
+    @cached_property
+    def candidacies(self) -> list[tuple[int, Node, int]]:
+        return [(i, n, epoch) for i, n, epoch, resumes in self.entries("candidate") if not resumes]
+
     # --- Failovers --------------------------------------------------------------------------------
 
     @cached_property
@@ -85,18 +97,19 @@ class Run:
         state, leader = self.states[i], self.incumbents[i]
         return self.is_led(i) and state.all_follow(leader, state.reached(leader))
 
-    def is_detected(self, i: int, old: Node) -> bool:
-        before, state = self.states[i - 1 : i + 1]
-        left = before.followers(old) - state.followers(old) - {old}
-        return self.is_led(i) or any(
-            (node in left or state.views[node].role == "candidate") and not state.in_minority(node)
-            for node in state.live & state.members
+    def is_detected(self, i: int, lost: int) -> bool:
+        before, state, old = self.states[i - 1], self.states[i], self.incumbents[lost - 1]
+        noticed = before.followers(old) - state.followers(old) - {old}
+        noticed |= {node for k, node, _ in self.candidacies if k == i}
+        if i == lost:
+            noticed |= {node for node, view in state.views.items() if view.role == "candidate"}
+        return self.is_led(i) or not all(
+            map(state.in_minority, noticed & state.live & state.members)
         )
 
     def stages(self, lost: int, stop: int | None = None) -> dict[str, int | None]:
-        old = self.incumbents[lost - 1]
         return {
-            "detection_ms": self.first(lambda i: self.is_detected(i, old), lost, stop),
+            "detection_ms": self.first(lambda i: self.is_detected(i, lost), lost, stop),
             "elected_ms": self.first(self.is_led, lost, stop),
             "followed_ms": self.first(self.is_followed, lost, stop),
             "agreed_ms": self.first(self.is_agreed, lost, stop),
@@ -199,7 +212,7 @@ class Run:
 
     def counts(self, stop: int) -> dict[str, int]:
         """Counts what happened before the moment `stop`."""
-        ran = [e for i, _, e, resumes in self.entries("candidate") if i < stop and not resumes]
+        ran = [epoch for i, _, epoch in self.candidacies if i < stop]
         led = [epoch for i, _, epoch, _ in self.leaderships if i < stop]
         epochs = set(ran) - {0} if self.rules.has_epochs else set()
         changes = [change for change in self.leader_changes() if change[0] < stop]
@@ -253,14 +266,17 @@ class Run:
     def moment(self, step: int) -> int:
         return self.first(lambda i: self.states[i].step >= step)
 
-    def trial_losses(self, is_warm: bool, has_actions: bool) -> list[int]:
+    def trial_losses(self, is_warm: bool, has_actions: bool, fault: int) -> list[int]:
         """Returns the losses that do not belong to the first election."""
         return [
             lost
             for lost in self.losses
             if is_warm
-            or self.first(self.is_agreed, 0, lost)
-            or (has_actions and self.cause(lost) != "stepped down")
+            or lost < fault
+            or (
+                has_actions
+                and (self.cause(lost) != "stepped down" or self.first(self.is_agreed, 0, lost))
+            )
         ]
 
     def trial_stages(self, losses: list[int], start: int, fault: int) -> dict[str, Any]:
@@ -274,7 +290,10 @@ class Run:
             stages, old_leader = self.stages(losses[-1]), self.incumbents[losses[-1] - 1]
         elif not self.first(self.is_agreed, 0, fault):
             stages.update(elected_ms=self.first(self.is_led), agreed_ms=self.first(self.is_agreed))
-        times = {k: self.ms(start, i) if i and i >= start else None for k, i in stages.items()}
+        times = {
+            k: self.ms(start, i) if i and self.ms(start, i) >= 0 else None
+            for k, i in stages.items()
+        }
         return {**times, "old_leader": old_leader}
 
     def first_commit(self, start: int) -> int | None:
@@ -284,43 +303,50 @@ class Run:
         had = next((log[0] for log in reversed(self.logs[:start]) if log), 0)
         return self.first(lambda i: self.logs[i] and self.logs[i][1] > had, start)
 
-    def row(self, experiment: Any, from_step: int, action_steps: list[int]) -> dict[str, Any]:
-        """Returns a trial's columns, given the events at which its experiment acted."""
-        start, last = self.moment(from_step), self.states[-1]
-        fault = self.moment(from_step or min(action_steps, default=0))
-        if experiment.measured()[1] and from_step not in [self.states[i].step for i in self.losses]:
-            return {"measured": 0, "elected_ms": None, "no_leader_ms": None, "messages": 0}
-        is_warm = getattr(experiment, "leader", None) is not None
-        losses = self.trial_losses(is_warm, bool(action_steps))
-        before, after = self.counts(start), self.counts(self.end)
-        del after["unexplained_changes"], after["epochs_won"]
+    def trial_end(self, until: str, start: int, last_step: int) -> int | None:
+        """The end of the first event, from the last action on, after which the goal holds."""
         committed = self.first_commit(start)
         goal = {
             "elected": self.is_led,
             "agreed": self.is_agreed,
             "committed": lambda i: committed is not None and i >= committed,
             "horizon": lambda i: False,
-        }[experiment.until]
-        last_action = self.moment(max(action_steps, default=0))
-        reached = self.first(
-            lambda i: (i == self.end or self.states[i + 1].step > self.states[i].step) and goal(i),
-            last_action,
+        }[until]
+        ends = {max(state.step, last_step): i for i, state in enumerate(self.states[:-1])}
+        return next(filter(goal, ends.values()), None)
+
+    def row(self, experiment: Any, acts: dict[int, Act]) -> dict[str, Any]:
+        """Returns the columns of a trial."""
+        index, needs_failover = experiment.measured()
+        due = list(acts.values()) or [Act(0, 0, False)]
+        cause, last = acts.get(index, due[0]), self.states[-1]
+        has_failover = cause.step in [self.states[i].step for i in self.losses]
+        if cause.is_skipped or (needs_failover and not has_failover):
+            return {"measured": 0, "elected_ms": None, "no_leader_ms": None, "messages": 0}
+        fault = self.moment(cause.step)
+        start = fault if index in acts else 0
+        losses = self.trial_losses(
+            getattr(experiment, "leader", None) is not None, bool(acts), fault
         )
-        totals = self.totals(start)
-        if reached is None:
-            later = [self.ms(start, lost) for lost in losses if lost >= fault]
-            extra = later[0] if later and experiment.until in ("elected", "agreed") else 0
-            totals["elapsed_ms"] = max(extra + experiment.horizon_ms, self.ms(start, last_action))
+        end = self.trial_end(experiment.until, start, due[-1].step)
+        if end is None:
+            later = [lost for lost in losses if lost >= fault]
+            origin = later[0] if later and experiment.until in ("elected", "agreed") else start
+            end_ms, events = self.ms(0, origin) + experiment.horizon_ms, last.step
+        else:
+            end_ms, events = self.ms(0, end), self.states[end].step
+        before, after = self.counts(start), self.counts(self.end)
         return {
-            "measured": 1,
-            "censored": reached is None and experiment.until != "horizon",
-            "event_count": last.step if reached is None else self.states[reached].step,
+            **self.trial_stages(losses, start, fault),
+            **self.totals(start),
+            **{name: after[name] - before[name] for name in after},
             "from_ms": self.ms(0, start),
+            "elapsed_ms": max(end_ms, due[-1].at_ms) - self.ms(0, start),
+            "event_count": max(events, due[-1].step),
             "leader": last.preferred(last.acting) if self.is_led(self.end) else None,
-            "committed_ms": self.ms(start, committed),
+            "committed_ms": self.ms(start, self.first_commit(start)),
             "messages": sum(row > self.states[start].row for row in rows_of(self.trace, "send")),
             "violated": bool(rows_of(self.trace, "violation")),
-            **self.trial_stages(losses, start, fault),
-            **totals,
-            **{name: after[name] - before[name] for name in after},
+            "measured": 1,
+            "censored": end is None and experiment.until != "horizon",
         }

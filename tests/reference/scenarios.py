@@ -24,6 +24,11 @@ def timeout_ms(protocol: Any) -> float:
     return options.get("suspicion_timeout_ms", 5 * options.get("tick_time_ms", 40))
 
 
+def lacks_target(action: Any, cluster: el.Cluster) -> bool:
+    """Whether the action is aimed at the leader while there is none."""
+    return cluster.leader is None and "leader" in str([action.get("node"), action.get("groups")])
+
+
 class Scenario(random.Random):
     """Its times are multiples of the protocol's timeout, so that all runs are short."""
 
@@ -170,7 +175,7 @@ class Scenario(random.Random):
         for at_ms, action in self.schedule(6):
             if at_ms > 0:
                 cluster.run(at_ms)
-            if cluster.leader is not None or "'leader'" not in str(dict(action)):
+            if not lacks_target(action, cluster):
                 cluster.act(action)
         cluster.run_for(self.ms(4))
         return cluster

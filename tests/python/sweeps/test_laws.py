@@ -121,10 +121,10 @@ def is_calm(cluster: el.Cluster) -> bool:
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_an_initial_leader_survives_every_delay_that_a_running_cluster_survives(name: str) -> None:
     protocol, unit = PROTOCOLS[name], timeout_ms(PROTOCOLS[name])
+    leader = trials(protocol, None, 1).cluster(0, 0).config["initial_leader"]
 
     def start(delay_ms: float, seed: int) -> el.Cluster:
         network = el.Network(one_way_delay_ms=delay_ms)
-        leader = experiments.leader_crash().initial_leader(protocol)
         return el.Cluster(protocol, network=network, initial_leader=leader, seed=seed, record=False)
 
     running, survived = start(1, seed=0), []
