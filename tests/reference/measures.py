@@ -301,7 +301,15 @@ class Run:
         if not self.rules.has_log:
             return None
         had = next((log[0] for log in reversed(self.logs[:start]) if log), 0)
-        return self.first(lambda i: self.logs[i] and self.logs[i][1] > had, start)
+        committed = max((log[1] for log in self.logs[:start] if log), default=0)
+        for i, log in enumerate(self.logs[start:], start):
+            if log is None:
+                had = committed
+            elif log[1] > had:
+                return i
+            else:
+                committed = max(committed, log[1])
+        return None
 
     def trial_end(self, until: str, start: int, last_step: int) -> int | None:
         """The end of the first event, from the last action on, after which the goal holds."""
@@ -331,7 +339,7 @@ class Run:
         end = self.trial_end(experiment.until, start, due[-1].step)
         if end is None:
             later = [lost for lost in losses if lost >= fault]
-            origin = later[0] if later and experiment.until in ("elected", "agreed") else start
+            origin = later[0] if later and experiment.until != "horizon" else start
             end_ms, events = self.ms(0, origin) + experiment.horizon_ms, last.step
         else:
             end_ms, events = self.ms(0, end), self.states[end].step
