@@ -16,7 +16,7 @@ from electionlab.sweeps.points import Point, Work
 NO_LIMIT = 2**63 - 1
 
 
-def start_trial(point: Point, trial: int, *, measured: bool = True) -> Cluster:
+def start_trial(point: Point, trial: int, *, measured: bool = True, record: bool = True) -> Cluster:
     """Runs a trial of a built-in experiment up to its last action.
 
     The steps are those of the engine's ``TrialRunner::apply_actions``. A trial that is not
@@ -24,7 +24,7 @@ def start_trial(point: Point, trial: int, *, measured: bool = True) -> Cluster:
     """
     assert point.work is not None
     assert point.protocol is not None
-    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol, record=True)
+    cluster = point.work.cluster(point.seed, trial, protocol=point.protocol, record=record)
     form = _with_moments(point.work.experiment, cluster)
     for at_ms, index in _core.action_times(form, point.seed, trial):
         action = form["moments"][index]["action"]
@@ -43,7 +43,9 @@ def _names_leader(nodes: Any) -> bool:
     return any(map(_names_leader, nodes)) if isinstance(nodes, (list, tuple)) else nodes == "leader"
 
 
-def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
+def replay_trial(
+    point: Point, trial: int, *, record: bool = True
+) -> tuple[Cluster, Mapping[str, Any]]:
     """Runs a whole trial, and returns its cluster and its measures.
 
     Raises:
@@ -54,10 +56,10 @@ def replay_trial(point: Point, trial: int) -> tuple[Cluster, Mapping[str, Any]]:
     work = point.work
     assert work is not None
     if work.function is not None:
-        cluster = work.cluster(point.seed, trial, record=True)
+        cluster = work.cluster(point.seed, trial, record=record)
         return cluster, run_custom_trial(work, cluster)
     row = {name: column[0] for name, column in work.run(point.seed, trial, 1).items()}
-    cluster = start_trial(point, trial, measured=bool(row["measured"]))
+    cluster = start_trial(point, trial, measured=bool(row["measured"]), record=record)
     if "watch" in work.experiment:
         cluster.run(cluster.now + work.experiment["watch"]["horizon_ms"], max_events=NO_LIMIT)
     elif row["measured"]:
