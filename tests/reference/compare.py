@@ -62,15 +62,11 @@ def acts_of(point: Any, trial: int) -> dict[int, Act]:
     return acts
 
 
-def row_differences(
-    point: Any, experiment: Any, trial: int, cluster: el.Cluster, run: Run
-) -> Iterator[str]:
-    expected = run.row(experiment, acts_of(point, trial))
-    for name, column in point.work.run(point.seed, 0, trial + 1).items():
-        value = column[trial].item()
-        if name in ("old_leader", "leader"):
-            value = [None, *cluster.labels][int(value)]
-        elif math.isnan(value):
+def row_differences(result: Any, experiment: Any, trial: int, run: Run) -> Iterator[str]:
+    expected = run.row(experiment, acts_of(result.points[0], trial))
+    for name in experiment.measures:
+        value = result[name].tolist()[trial]
+        if isinstance(value, float) and math.isnan(value):
             value = None
         if expected["measured"] or name in expected:
             yield from differences(f"row.{name}", value, expected[name])
@@ -91,7 +87,7 @@ def compare(seed: int) -> Comparison:
             trial = int(result.column("trial")[-1])
             cluster = result.cluster(0, trial)
             run = Run(cluster)
-            found = list(row_differences(result.points[0], experiment, trial, cluster, run))
+            found = list(row_differences(result, experiment, trial, run))
     found += differences("cluster", engine_metrics(cluster), run.metrics())
     return Comparison(cluster, experiment, Counter(map(run.cause, run.losses)), found)
 

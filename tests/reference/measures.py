@@ -13,7 +13,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 import electionlab as el
-from tests.reference.states import Node, State, read_states, rows_of
+from tests.reference.states import LEADING, Log, Node, State, read_states, rows_of
 
 
 class Act(NamedTuple):
@@ -161,19 +161,26 @@ class Run:
         return max(0, began - self.states[-1].disturbed_ns) / 1e6
 
     @cached_property
-    def logs(self) -> list[tuple[int, int] | None]:
-        """At each moment, how many entries the leader has, and how many it has committed."""
-        return [state.logs.get(state.preferred(state.acting)) for state in self.states]
+    def logs(self) -> list[Log | None]:
+        """The leader's log at each moment."""
+        return [
+            s.logs.get(max(s.acting, key=lambda n: s.views[n].epoch, default=None))
+            for s in self.states
+        ]
 
     def waits(self) -> Iterator[tuple[int, int]]:
         began, committed = 0, 0
         for i, log in enumerate(self.logs):
-            if log and began is not None and (log[1] > committed or log[0] == log[1]):
+            if (
+                log
+                and began is not None
+                and (log.committed > committed or log.entries == log.committed)
+            ):
                 yield began, i
                 began = None
-            if began is None and (not log or log[0] > log[1]):
+            if began is None and (not log or log.entries > log.committed):
                 began = i
-            committed = max(committed, log[1]) if log else committed
+            committed = max(committed, log.committed) if log else committed
         if began is not None:
             yield began, self.end
 
@@ -188,27 +195,31 @@ class Run:
 
     # --- Stability, votes and messages ------------------------------------------------------------
 
-    def gives_up(self, i: int, node: Node) -> bool:
-        """Whether a leader crashes at this moment, or steps down by itself."""
-        was, now = self.states[i - 1].views[node], self.states[i].views[node]
-        if self.rules.has_epochs:
-            is_deposed = now.epoch > was.epoch or now.leader not in (None, node)
-        else:
-            steps = self.trace.columns["step"][rows_of(self.trace, "deliver")]
-            is_deposed = self.states[i].step in steps
-        return now.role == "down" or not is_deposed
+    def gave_up(self, node: Node, start: int, stop: int) -> bool:
+        """Whether a node that leads at `start` has crashed or stepped down by itself by `stop`."""
+        states = self.states[start : stop + 1]
+        if any(state.views[node].role == "down" for state in states):
+            return True
+        for before, state in pairwise(states):
+            was, now = before.views[node], state.views[node]
+            if now.role not in LEADING:
+                rivals = any(v.role == "candidate" for n, v in state.views.items() if n != node)
+                is_deposed = now.epoch > was.epoch if self.rules.has_epochs else rivals
+                return not is_deposed and now.leader in (None, node)
+        return False
 
     def leader_changes(self) -> Iterator[tuple[int, bool, bool]]:
         """Yields (moment, is a false election, is unexplained) for each change of leader."""
+
+        def elected(node: Node, by: int) -> int:
+            return max(i for i, winner in self.elected.items() if winner == node and i <= by)
+
         reigns = [(i, node) for i, node in enumerate(self.incumbents) if node is not None]
         for (last, old), (i, new) in pairwise(reigns):
             if old != new:
-                won = {node: k for k, node in self.elected.items() if k <= last}
-                roles = {k: self.states[k].views[old].role for k in range(last, i + 1)}
-                ends = [k for k, role in roles.items() if role not in ("leader", "paused")]
-                is_newer = any(won[old] < k <= i and n == new for k, n in self.elected.items())
-                is_false = is_newer and not (ends and self.gives_up(ends[0], old))
-                yield i, is_false, self.states[i].disturbed_row < self.states[won[old]].row
+                since = elected(old, last)
+                is_false = elected(new, i) > since and not self.gave_up(old, last, i)
+                yield i, is_false, self.states[i].disturbed_row < self.states[since].row
 
     def counts(self, stop: int) -> dict[str, int]:
         """Counts what happened before the moment `stop`."""
@@ -300,15 +311,15 @@ class Run:
         """The moment at which an entry commits that the leader did not have at `start`."""
         if not self.rules.has_log:
             return None
-        had = next((log[0] for log in reversed(self.logs[:start]) if log), 0)
-        committed = max((log[1] for log in self.logs[:start] if log), default=0)
-        for i, log in enumerate(self.logs[start:], start):
-            if log is None:
-                had = committed
-            elif log[1] > had:
+        logs = [(i, log) for i, log in enumerate(self.logs) if log]
+        old = next((log for i, log in reversed(logs) if i < start), Log(0, 0, 0))
+        committed = 0
+        for i, log in logs:
+            if i >= start and log.committed > (
+                old.entries if log.epoch == old.epoch else committed
+            ):
                 return i
-            else:
-                committed = max(committed, log[1])
+            committed = max(committed, log.committed)
         return None
 
     def trial_end(self, until: str, start: int, last_step: int) -> int | None:

@@ -39,8 +39,8 @@ class Scenario(random.Random):
         self.protocol = self.draw_protocol()
         self.unit_ms = timeout_ms(self.protocol)
         self.actors = list(el.Cluster(self.protocol, seed=0, record=False).labels)
-        self.can_start_warm = self.protocol.about["fails_over"]
-        self.leader = self.nodes[0] if self.can_start_warm and self.chance(0.65) else None
+        fails_over = self.protocol.about["fails_over"]
+        self.leader = self.nodes[0] if fails_over and self.chance(0.65) else None
         self.settings = {"seed": seed, "network": self.network(), "machines": self.machines()}
 
     def chance(self, probability: float) -> bool:
@@ -111,7 +111,12 @@ class Scenario(random.Random):
 
     def machines(self) -> dict[Any, el.Machine]:
         odd = [{"start_ms": self.ms(2)}, {"write_delay_ms": (1, 20)}, {"processing_ms": 2}]
-        return {node: el.Machine(**self.choice(odd)) for node in self.nodes if self.chance(0.08)}
+        # An initial leader cannot start late.
+        return {
+            node: el.Machine(**self.choice(odd[1:] if node == self.leader else odd))
+            for node in self.nodes
+            if self.chance(0.08)
+        }
 
     def command(self) -> Any:
         node = self.choice(self.nodes)

@@ -30,6 +30,12 @@ class View(NamedTuple):
     epoch: int = 0
 
 
+class Log(NamedTuple):
+    epoch: int
+    entries: int
+    committed: int
+
+
 class Rules:
     """A protocol's quorums and edges. They come from its options, never from `has_quorum`."""
 
@@ -74,7 +80,7 @@ class State:
     paused: set[Node]
     cut: set[Link]
     loss: dict[Link, float]  #: Each link's probability of losing a message.
-    logs: dict[Node, tuple[int, int]]  #: How many entries a leader has, and has committed.
+    logs: dict[Node, Log]  #: Each node's log when it last led.
     ns: int = 0
     step: int = 0
     row: int = -1
@@ -193,6 +199,8 @@ def effect(state: State, row: el.types.Row, trace: el.Trace) -> dict[str, Any] |
     is_down = node is None or (state.views[node].role == "down" and node not in state.unstarted)
     if node is None and row["action"] not in ("cut", "partition", "heal", "set_link"):
         return None
+    if row.get("note") == "skipped_fault_ended":
+        return None
     match row["action"]:
         case "crash" if not is_down:
             return {"unstarted": state.unstarted - {node}, "paused": state.paused - {node}}
@@ -259,8 +267,11 @@ def read_states(cluster: el.Cluster, trace: el.Trace) -> list[State]:
             new = {**changes, "disturbed_row": i, "disturbed_ns": row["time_ns"]}
         if i in snapshots:
             log, disk = snapshots[i].log, snapshots[i].disk
-            new["logs"] = {**state.logs, node: (len(log), sum(e.committed for e in log))}
-            had = state.logs.get(node, (0, 0))[0]
+            new["logs"] = {
+                **state.logs,
+                node: Log(row["epoch"], len(log), sum(e.committed for e in log)),
+            }
+            had = state.logs.get(node, Log(0, 0, 0)).entries
             if len(log) > had and state.views[node].role in LEADING:
                 new["proposed_row"] = i
             if "configurations" in disk and row["epoch"] >= highest_epoch:
