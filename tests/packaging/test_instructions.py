@@ -17,11 +17,11 @@ from electionlab import _core
 
 #: The exact number of events or states, and the instruction count with gcc 12 -O3.
 PINNED = {
-    "heartbeats of Raft, 5 nodes": (100_000, 35_104_193),
-    "heartbeats of Raft, 100 nodes": (100_000, 53_969_810),
-    "leader crashes, Raft, 5 nodes": (47_112, 22_315_209),
-    "leader crashes, Bully, 5 nodes": (39_797, 24_814_911),
-    "checker, Raft, 3 nodes, 9 steps": (3139, 11_671_935),
+    "heartbeats of Raft, 5 nodes": (100_000, 35_311_024),
+    "heartbeats of Raft, 100 nodes": (100_000, 54_174_613),
+    "leader crashes, Raft, 5 nodes": (47_112, 22_806_148),
+    "leader crashes, Bully, 5 nodes": (39_797, 25_420_537),
+    "checker, Raft, 3 nodes, 9 steps": (3139, 11_617_113),
 }
 #: Two runs differ by 0.03 %, which is Python's share; other versions of it, of the C library and of
 #: gcc 12 itself may add some more.

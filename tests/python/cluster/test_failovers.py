@@ -1,0 +1,149 @@
+"""A failover begins whenever the leader is lost, in scripts and in sweeps alike."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import networkx as nx
+import numpy as np
+import pytest
+
+import electionlab as el
+from electionlab import actions, experiments
+
+FAULTS = {
+    "crash": actions.crash("leader"),
+    "pause": actions.pause("leader"),
+    "isolate": actions.isolate("leader"),
+    "partition": actions.partition([4, 5], [1, 2, 3]),
+    "cannot send": actions.cut("leader", [1, 2, 3, 4]),
+    "lossy": actions.set_link(el.Link(loss_probability=1), 5, [1, 2, 3, 4]),
+}
+
+
+def far_from(node: str, others: str) -> el.Network:
+    link = el.Link(one_way_delay_ms=60)
+    return el.Network(links={(node, tuple(others)): link, (tuple(others), node): link})
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("kind", [el.Raft, el.MultiPaxos, el.Bully])
+def test_every_fault_of_the_initial_leader_at_time_0_is_a_failover(kind: Any, fault: str) -> None:
+    cluster = el.Cluster(kind(5), initial_leader=5, seed=7)
+    assert cluster.leader == 5
+    cluster.act(FAULTS[fault])
+    successor = cluster.run_until_new_leader(agreed=True)
+    (failover,) = cluster.failovers
+    assert (failover.lost_ms, failover.leader, failover.by_fault) == (0, 5, True)
+    assert failover.successor == successor.node == cluster.leader
+    assert failover.agreed_ms == successor.at_ms
+    assert cluster.metrics["leader_changes"] == 1
+    for given in (FAULTS[fault], actions.at(0, FAULTS[fault])):
+        twin = el.Cluster(kind(5), initial_leader=5, seed=7, actions=[given])
+        twin.run(cluster.now)
+        assert twin.failovers == [failover]
+
+
+def test_a_leader_that_comes_back_in_time_is_its_own_successor() -> None:
+    cluster = el.Cluster(el.Raft(3), initial_leader=1, seed=1)
+    cluster.isolate(1)
+    cluster.run(30)
+    cluster.heal()
+    assert [(f.successor, f.elected_ms) for f in cluster.failovers] == [(1, 30)]
+
+
+def test_a_stale_leader_ends_no_failover() -> None:
+    cluster = el.Cluster(el.Raft(5), initial_leader=1, seed=1)
+    cluster.isolate(1)
+    cluster.crash(cluster.run_until_new_leader(agreed=True))
+    cluster.heal()
+    assert cluster.acting_leaders == [1]
+    assert cluster.failovers[1].successor is None
+
+
+def test_on_a_graph_only_its_edges_count() -> None:
+    cluster = el.Cluster(el.FloodMax(nx.path_graph(4)), initial_leader=3, seed=1)
+    with pytest.warns(UserWarning, match="no effect"):
+        cluster.cut(3, [0, 1], both_ways=True)
+    assert not cluster.failovers
+    cluster.cut(2, 3)
+    assert len(cluster.failovers) == 1
+    assert cluster.metrics["no_connected_leader_ms"] is None
+
+
+def test_a_slow_disk_does_not_stall_the_start_of_a_running_cluster() -> None:
+    slow = el.Machine(write_delay_ms=500)
+    cluster = el.Cluster(el.Raft(3), machine=slow, initial_leader=1, seed=1)
+    cluster.run(1000)
+    assert cluster.metrics["no_agreed_leader_ms"] == 0
+
+
+def test_an_initial_leader_cannot_start_late() -> None:
+    with pytest.raises(ValueError, match=r"initial_leader=1.*start_ms"):
+        el.Cluster(el.Lease(3), machines={1: el.Machine(start_ms=300)}, initial_leader=1)
+
+
+@pytest.mark.parametrize(
+    "experiment",
+    [
+        experiments.partition(lasting_ms=2000),
+        experiments.rolling_restart(every_ms=1000),
+        experiments.schedule([(2000, actions.isolate("leader"))]),
+        experiments.schedule([(2000, actions.isolate("leader"))], measure_from=0),
+    ],
+    ids=repr,
+)
+def test_a_trial_times_the_successors_election_from_the_loss(experiment: Any) -> None:
+    result = el.sweep(el.Raft(5, check_quorum=True), experiment=experiment, trials=3)
+    for trial, elected_ms in enumerate(result["elected_ms"]):
+        cluster = result.cluster(0, trial)
+        began_ms = cluster.trace.leaders().from_ms[1]
+        assert 100 < elected_ms == pytest.approx(began_ms - cluster.failovers[0].lost_ms)
+
+
+def test_a_trial_without_a_leader_to_isolate_is_not_measured() -> None:
+    early = experiments.schedule([(190, actions.isolate("leader"))])
+    with pytest.warns(UserWarning, match="could not be measured"):
+        result = el.sweep(el.Raft(5), experiment=early, trials=20)
+    assert (np.isfinite(result["agreed_ms"]) == result["measured"]).all()
+    assert result.cluster(0, result["measured"].argmin()).leader is None
+
+
+def test_a_long_link_does_not_shorten_the_detection() -> None:
+    # The last heartbeat left on average 25 ms before the crash, and the first of four timeouts
+    # takes 150 + 150 / 5 ms.
+    short = experiments.leader_crash(until="horizon", horizon_ms=450)
+    far = el.Network(one_way_delay_ms=120)
+    times = el.sweep(el.Raft(5), experiment=short, network=far, trials=2000)["detection_ms"]
+    assert times.min() >= 120 - 50 + 150
+    assert times.mean() == pytest.approx(120 - 25 + 180, abs=3)
+
+
+def test_the_trials_take_turns_through_the_leaders_unless_one_is_named() -> None:
+    def old_leaders(**settings: Any) -> str:
+        raft = el.Raft(list("abcd"), witnesses=["b"])
+        return "".join(el.sweep(raft, trials=6, **settings)["old_leader"])
+
+    far = far_from("a", "bcd")
+    assert old_leaders() == "aaaaaa"
+    assert old_leaders(network=far) == "acdacd"
+    assert old_leaders(network=far, experiment=experiments.leader_crash(leader="c")) == "cccccc"
+
+
+def test_a_partition_of_unequal_nodes_tries_every_minority() -> None:
+    split, far = experiments.partition(), far_from("a", "bcde")
+    result = el.sweep(el.Raft(list("abcde")), experiment=split, network=far, trials=20)
+    cuts = result.points[0].definition["experiment"]["moments"][0]["action"]
+    turns = {(old, *cut["groups"][0]) for old, cut in zip(result["old_leader"], cuts, strict=True)}
+    assert len(turns) == 20
+    assert all(old in side for old, *side in turns)
+
+
+@pytest.mark.slow
+def test_tail_measures_a_partition_of_unequal_nodes_as_a_sweep_does() -> None:
+    given: Any = {"experiment": experiments.partition(), "network": far_from("a", "bc")}
+    raft = el.Raft(list("abc"))
+    counted = (el.sweep(raft, trials=20_000, **given)["agreed_ms"] > 800).mean()
+    assert el.sweeps.tail(raft, 800, **given).value == pytest.approx(counted, rel=0.1)
+    with pytest.raises(ValueError, match="lasting_ms=1000"):
+        el.sweeps.tail(raft, 2000, **given)
