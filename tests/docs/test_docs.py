@@ -113,7 +113,7 @@ def test_examples_in_the_docs_run_and_print_the_documented_output(
         said, did = after["code"], printed.getvalue()
         if not doctest.OutputChecker().check_output(said, did, FLAGS):
             assert pytestconfig.getoption("rewrite"), f"{where}\n{did}"
-            outdated.append((after, did))
+            outdated.append((after, did.rstrip() + "\n"))
     for after, did in reversed(outdated):
         text = text[: after.start("code")] + did + text[after.end("code") :]
         path.write_text(text, encoding="utf-8")
