@@ -22,7 +22,10 @@ LOW_MS, HIGH_MS, DELAY_MS = 150, 300, 6.0
 RAFT = el.Raft(3, election_timeout_ms=(LOW_MS, HIGH_MS))
 SIMPLE: dict[str, Any] = {
     "network": el.Network(one_way_delay_ms=DELAY_MS),
-    "experiment": el.experiments.leader_crash(at=0, after_heartbeats=0, until="elected"),
+    # The leader crashes when its first heartbeat arrives, which starts the survivors' timers.
+    "experiment": el.experiments.leader_crash(
+        at=0, after_heartbeats=0, warm_up_ms=DELAY_MS, until="elected"
+    ),
     "progress": False,
 }
 ROUGH = el.Network(one_way_delay_ms=el.delays.lognormal(5, 0.8), loss_probability=0.03)

@@ -190,7 +190,7 @@ def first_timeouts(
     found = _measure("detection_ms", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for count, times in zip(servers, found, strict=True):
-        part = times / _UNIT_MS - 1.0
+        part = (times - 1.0) / _UNIT_MS - 1.0  # the timers start when the heartbeat arrives
         rows.append((count, float(part.mean()), *of_mean(part), 1 / (count + 1)))
     return Reproduction(
         title="The first of s servers times out",
@@ -319,6 +319,7 @@ def wan(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Reproductio
     """
     points = [_raft(5, (30.0, 40.0), failed, 300.0) for failed, _, _ in QUOTED_WAN]
     found = _measure("elected_ms", points, trials=trials, seed=seed, threads=threads)
+    found = [took - 35.0 for took in found]  # the timers start after the median delay
     rows = [
         (
             failed,
@@ -386,7 +387,8 @@ def overall(
     found = _measure("elected_ms", points, trials=trials, seed=seed, threads=threads)
     rows = []
     for (wide, down), times in zip(pairs, found, strict=True):
-        took, left = times / latency_ms, nodes - down
+        # The source draws the crash from the arrival of the heartbeat, one latency after time 0.
+        took, left = times / latency_ms - 1, nodes - down
         share, latency = split_vote_probability(nodes, left, 1 / wide), 1 / wide
         expected = (1 + 1 / (left + 1) + latency) / (1 - share) + latency - 0.25
         rows.append((wide, down, float(took.mean()), *of_mean(took), wide * expected))

@@ -458,14 +458,12 @@ class Setting:
 def _first_timeout(point: Setting) -> float:
     """The mean time from the leader's crash until the first follower's election timer expires.
 
-    All followers have just heard a heartbeat at time 0. Later heartbeats arrive after the one-way
-    delay, which must be constant.
+    Heartbeats arrive after the one-way delay, which must be constant.
     """
-    timeout, interval = point.timeout_range_ms, point.option("heartbeat_interval_ms")
+    timeout = point.timeout_range_ms
     if timeout is None or point.nodes < 2 or not point.has_equal_voters:
         return math.nan
-    heard_after = point.delay_ms if point.lost_at_ms >= interval else 0.0
-    return first_timeout_ms(point.nodes - 1, timeout) + heard_after - point.since_heartbeat_ms
+    return first_timeout_ms(point.nodes - 1, timeout) + point.delay_ms - point.since_heartbeat_ms
 
 
 def _split_vote(point: Setting) -> float:

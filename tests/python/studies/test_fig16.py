@@ -152,6 +152,13 @@ def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
     assert [end < best for end in fig16.LOGS[1:]].count(True) == 2  # of the four survivors
 
 
+def test_the_crash_is_drawn_from_the_moment_when_the_heartbeat_is_handled() -> None:
+    slow = fig16.Model(name="slow", one_way_delay_ms=20.0, write_delay_ms=0.0, processing_ms=10.0)
+    times = fig16.run(5000, curves=["150-400"], model=slow).downtime_ms["150-400"]
+    # At best, half a timeout passes, then three messages travel, and a second vote is handled.
+    assert 0 < times.min() - (75 + 3 * 30 + 10) < 10
+
+
 def test_servers_with_short_logs_never_win() -> None:
     raft = make_protocol("raft", 5, {"logs": [list(end) for end in fig16.LOGS]})
     for seed in range(100):

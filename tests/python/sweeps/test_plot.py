@@ -80,6 +80,9 @@ def test_measured_curves_match_the_closed_forms(result: el.sweeps.Sweep) -> None
     agrees(result, "split_vote", "split_votes", "share")
     agrees(result, "first_timeout", "detection_ms", "mean")
     five = el.Network(one_way_delay_ms=5)
+    at_once = el.experiments.leader_crash(after_heartbeats=0)
+    early = el.sweep(el.Raft(5), experiment=at_once, network=five, trials=4000)
+    agrees(early, "first_timeout", "detection_ms", "mean")
     crash = el.experiments.leader_crash(after_heartbeats=20)
     for detector in ("nfd_s", "phi"):
         watched = el.sweep(

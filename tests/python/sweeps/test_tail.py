@@ -33,7 +33,7 @@ def test_a_probability_of_one_in_a_billion_is_found() -> None:
         2000,
         measure="elected_ms",
         network=el.Network(one_way_delay_ms=6),
-        experiment=el.experiments.leader_crash(at=0, after_heartbeats=0),
+        experiment=el.experiments.leader_crash(at=0, after_heartbeats=0, warm_up_ms=6),
     )
     assert found.relative_error <= 0.05
     assert found.low < 1.30e-9 < found.high < 1.5 * found.low

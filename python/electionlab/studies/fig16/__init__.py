@@ -23,11 +23,12 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
+from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import or_plain_text, require
 from electionlab.delays import DelayLike, exponential, hyperexponential
 from electionlab.experiments import leader_crash
-from electionlab.model.network import Machine, Network
+from electionlab.model.network import Machine, Network, plain
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.intervals import quantile_with_ends
 from electionlab.sweeps.result import Sweep
@@ -230,7 +231,7 @@ def run(
 ) -> Fig16:
     """Crashes the leader in many trials, and measures how long it takes to replace it.
 
-    There are five servers, and at time 0 all have just handled a heartbeat. The leader crashes at a
+    There are five servers, and all of them have just handled a heartbeat. The leader crashes at a
     uniformly random moment in its heartbeat interval, which is half the minimum timeout. Two of the
     four survivors have logs that are too short to win. A trial ends when all four follow the new
     leader.
@@ -243,7 +244,8 @@ def run(
         threads: The number of threads, or 0 for one per core.
         progress: Whether to show a progress bar. By default, one appears after 2 s.
         model: The timing of servers and links.
-        horizon_ms: A trial is abandoned if it has no leader this long after the crash.
+        horizon_ms: A trial is abandoned if it has no leader this long after the crash in
+            `Fig16.sweep`.
 
     Returns:
         The downtime of every trial. After Ctrl-C, only finished trials are included.
@@ -290,8 +292,14 @@ def run(
         threads=threads,
         progress=progress,
     )
+    # The sweep draws the crash from the sending of that heartbeat, but the model from its handling.
+    # The leader is silent in between, so the later crash only shortens each downtime by this lag.
+    lag_ms = sum(
+        float(np.median(_core.draw_distribution(plain(delay), 10_001, 0)))
+        for delay in (model.one_way_delay_ms, model.processing_ms)
+    )
     times = {
-        curve: point.column("agreed_ms")
+        curve: point.column("agreed_ms") - lag_ms
         for curve, point in zip(ranges, found, strict=True)
         if any(point.trials)
     }
@@ -316,7 +324,8 @@ class Fig16:
         model: The timing of servers and links.
         downtime_ms: For each curve, a float64 array with the time from the crash until all
             survivors follow the new leader. Abandoned trials are NaN.
-        sweep: The sweep that ran the trials.
+        sweep: The sweep that ran the trials. Its crashes come earlier by the time that a heartbeat
+            takes to arrive and be handled, so its ``agreed_ms`` is longer by that much.
         horizon_ms: The time after which a trial was abandoned.
     """
 
