@@ -118,8 +118,8 @@ def test_plots_show_what_was_measured(make: object) -> None:
 
 @pytest.mark.parametrize(
     ("curve", "after_ms", "published_share", "distance"),
-    [("150-151", 417.1, 0.091, 0.060), ("150-155", 451.1, 0.798, 0.044),
-     ("12-24", 31.49, 0.572, 0.058)],
+    [("150-151", 417.1, 0.091, 0.060), ("150-155", 451.1, 0.798, 0.045),
+     ("12-24", 31.49, 0.572, 0.055)],
 )  # fmt: skip
 def test_three_curves_of_figure_16_are_slower_than_the_full_published_ones(
     curve: str, after_ms: float, published_share: float, distance: float

@@ -22,8 +22,8 @@ from electionlab.studies import fig16
 #: KS distance of the fitted model itself to each published curve, at 100,000 trials (10,000 for
 #: 150-150), as docs/validation/fig16.md lists them.
 DISTANCE = {
-    "150-150": 0.091, "150-151": 0.054, "150-155": 0.035, "150-175": 0.023, "150-200": 0.014,
-    "150-300": 0.017, "12-24": 0.039, "25-50": 0.036, "50-100": 0.026, "100-200": 0.015,
+    "150-150": 0.091, "150-151": 0.054, "150-155": 0.036, "150-175": 0.022, "150-200": 0.014,
+    "150-300": 0.016, "12-24": 0.037, "25-50": 0.035, "50-100": 0.025, "100-200": 0.015,
 }  # fmt: skip
 #: The seed of the trials in which a deposed leader once kept leading.
 SILENT = 1823622163028053045
