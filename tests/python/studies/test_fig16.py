@@ -22,8 +22,8 @@ from electionlab.studies import fig16
 #: KS distance of the fitted model itself to each published curve, at 100,000 trials (10,000 for
 #: 150-150), as docs/validation/fig16.md lists them.
 DISTANCE = {
-    "150-150": 0.091, "150-151": 0.054, "150-155": 0.035, "150-175": 0.023, "150-200": 0.014,
-    "150-300": 0.017, "12-24": 0.039, "25-50": 0.036, "50-100": 0.026, "100-200": 0.015,
+    "150-150": 0.091, "150-151": 0.054, "150-155": 0.036, "150-175": 0.022, "150-200": 0.014,
+    "150-300": 0.016, "12-24": 0.037, "25-50": 0.035, "50-100": 0.025, "100-200": 0.015,
 }  # fmt: skip
 #: The seed of the trials in which a deposed leader once kept leading.
 SILENT = 1823622163028053045
@@ -150,6 +150,13 @@ def test_the_experiment_uses_the_setup_of_the_raft_paper() -> None:
     assert found["config"]["initial_leader"] == 1
     best = max(fig16.LOGS)
     assert [end < best for end in fig16.LOGS[1:]].count(True) == 2  # of the four survivors
+
+
+def test_the_crash_is_drawn_from_the_moment_when_the_heartbeat_is_handled() -> None:
+    slow = fig16.Model(name="slow", one_way_delay_ms=20.0, write_delay_ms=0.0, processing_ms=10.0)
+    times = fig16.run(5000, curves=["150-400"], model=slow).downtime_ms["150-400"]
+    # At best, half a timeout passes, then three messages travel, and a second vote is handled.
+    assert 0 < times.min() - (75 + 3 * 30 + 10) < 10
 
 
 def test_servers_with_short_logs_never_win() -> None:
