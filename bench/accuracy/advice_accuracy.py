@@ -228,9 +228,10 @@ def replay_lease(run: Run, length_ms: int, seed: int) -> float | None:
         return cluster.run_until_leader(3 * lease).at_ms - began_ms
     for begins, span_ms in ((True, length_ms), (False, lease)):
         _set_outage(cluster, run["fault"], deadline / 2, begins)
-        cluster.run_for(span_ms)
-    failovers = cluster.metrics["failovers"]
-    return failovers[0]["lost_ms"] - began_ms if failovers else None
+        # The recording has the time of stepping down, whereas a failover begins with the cut.
+        if cluster.run(within_ms=span_ms, stop="no_leader"):
+            return cluster.now - began_ms
+    return None
 
 
 def lease_distance(run: Run) -> tuple[int, float, float, float]:

@@ -455,7 +455,8 @@ def swim_detection(
     )
     rows = []
     for (count, in_turn), times in zip(pairs, found, strict=True):
-        periods = np.floor((times - ping_timeout_ms) / period_ms) + 1
+        # The first period begins one message delay after time 0.
+        periods = np.floor((times - 1.0 - ping_timeout_ms) / period_ms) + 1
         expected = swim_detection_periods(count, round_robin=in_turn)
         targets = "round-robin" if in_turn else "drawn anew"
         rows.append((count, targets, float(periods.mean()), *of_mean(periods), expected))
