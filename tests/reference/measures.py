@@ -104,7 +104,8 @@ class Run:
         if i == lost:
             noticed |= {node for node, view in state.views.items() if view.role == "candidate"}
         return self.is_led(i) or not all(
-            map(state.in_minority, noticed & state.live & state.members)
+            state.in_minority(n) and state.is_cut_off(n)
+            for n in noticed & state.live & state.members
         )
 
     def stages(self, lost: int, stop: int | None = None) -> dict[str, int | None]:

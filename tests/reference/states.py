@@ -117,6 +117,9 @@ class State:
 
     def reached(self, node: Node) -> set[Node]:
         broken = self.broken
+        if self.rules.services and node not in self.rules.services:
+            served = set.intersection(*map(self.reached, self.rules.services))
+            return served if node in served else {node}
         if self.rules.edges is None:
             return {n for n in self.views if (node, n) not in broken and (n, node) not in broken}
         intact = [

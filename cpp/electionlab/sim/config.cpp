@@ -266,7 +266,9 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
         }
         for (const Value& action : *list) {
             config.actions.push_back(action_from_value(action, scope));
-            refuse_before_start(config.actions.back());
+            if (config.initial_leader == no_node || !config.actions.back().needs_running_nodes()) {
+                refuse_before_start(config.actions.back());
+            }
         }
     }
     config.one_leader_at_a_time = in.boolean("one_leader_at_a_time", false);

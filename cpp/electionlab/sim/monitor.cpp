@@ -151,6 +151,12 @@ bool Monitor::reaches(NodeId a, NodeId b, const Network& network) const {
     if (a == b || !has_closed_links_) {
         return true;
     }
+    if (kind_ == QuorumKind::service && std::max(a, b) <= members_) {
+        // The members hear of each other only through the services.
+        return std::ranges::all_of(quorums_->services(), [&](NodeId service) {
+            return reaches(a, service, network) && reaches(b, service, network);
+        });
+    }
     return std::max(a, b) < components_.size() ? components_[a] == components_[b]
                                                : network.is_open(a, b) && network.is_open(b, a);
 }
@@ -330,8 +336,9 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, st
     }
 }
 
-void Monitor::on_never_started(NodeId node, const ClusterState& state) {
-    begun_ += std::exchange(member_info_[node].has_begun, true) ? 0 : 1;
+void Monitor::await_start(NodeId node, bool awaits, const ClusterState& state) {
+    begun_ -= std::exchange(member_info_[node].has_begun, !awaits) ? 1 : 0;
+    begun_ += awaits ? 0 : 1;
     update(state);
 }
 
@@ -384,7 +391,8 @@ void Monitor::note_candidacy(Epoch epoch) {
 // Called when `node` runs for election or stops following the lost leader. A removed node or one in
 // a minority does that whether or not the leader is well, so it detects nothing.
 void Monitor::note_detection(NodeId node, const ClusterState& state) {
-    if (is_member(node) && !(has_closed_links_ && is_in_minority(node, state))) {
+    if (is_member(node) &&
+        !(has_closed_links_ && is_in_minority(node, state) && is_cut_off(node, state))) {
         elections_.back().detected = state.now;
         undetected_ = false;
     }

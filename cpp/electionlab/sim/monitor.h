@@ -130,10 +130,9 @@ class Monitor {
             note_detection(node, state);
         }
     }
-    /// Called when a member crashes or is paused before it has started. `agreed()` is normally
-    /// false until every member has started. After this call, `agreed()` no longer waits for this
-    /// member.
-    void on_never_started(NodeId node, const ClusterState& state);
+    /// Says whether `agreed()` waits for a member that has not started yet. It does by default, but
+    /// not while the member is down or paused.
+    void await_start(NodeId node, bool awaits, const ClusterState& state);
     /// Called when a service starts, crashes, is paused or resumes.
     void on_service(const ClusterState& state);
     /// Called after links have changed, and at the start if some are closed.

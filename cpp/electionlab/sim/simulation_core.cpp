@@ -521,9 +521,9 @@ void SimulationCore::match_message_triggers(NodeId node, std::size_t kind) {
 
 // --- links ---
 
-void SimulationCore::note_never_started(NodeId node) {
+void SimulationCore::await_start(NodeId node, bool awaits) {
     if (node <= members_) {
-        monitor_.on_never_started(node, cluster_state());
+        monitor_.await_start(node, awaits, cluster_state());
         view_changed_ = true;
     }
 }

@@ -320,8 +320,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     void match_message_triggers(NodeId node, std::size_t kind);
 
     // --- links ---
-    // Tells the monitor that a member crashed or was paused before it had started.
-    void note_never_started(NodeId node);
+    // Tells the monitor that a node crashed, was paused or resumed before it had started.
+    void await_start(NodeId node, bool awaits);
     bool set_cut(NodeId from, NodeId to, bool cut);
     bool cut_links(const Action& action, bool cut);
     bool partition(const Action& action);

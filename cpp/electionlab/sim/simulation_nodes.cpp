@@ -51,9 +51,11 @@ bool Simulation::is_starting_warm() {
 // first gap between heartbeats would otherwise be too long by the link's delay.
 Duration Simulation::warm_start_lag(NodeId node, std::uint32_t timer, NodeId about) const {
     const auto delay = [&](NodeId from, NodeId to) {
-        return from == to
-                   ? Duration{}
-                   : network_.link(from, to).delay.median() + node_config(to).processing.median();
+        const Duration usual =
+            network_.link(from, to).delay.median() + node_config(to).processing.median();
+        // A delay of days means that messages are delivered by hand, as in a counterexample's
+        // replay.
+        return from == to || usual > seconds(86'400) ? Duration{} : usual;
     };
     const bool awaits_reply = description_->timers[timer] == description_->about.reply_timer;
     if (const auto services = quorums_->services(); node > members_ || !services.empty()) {
@@ -323,7 +325,7 @@ bool Simulation::crash(NodeId node) {
             copy_disk(published_of(slot), cell_of(slot));
             forget_memory(node);
         }
-        note_never_started(node);
+        await_start(node, false);
         return true;
     }
     if (!writes_.empty()) {
@@ -399,7 +401,7 @@ bool Simulation::pause(NodeId node) {
             check_properties(node, true);
         }
     } else {
-        note_never_started(node);
+        await_start(node, false);
     }
     return true;
 }
@@ -420,6 +422,8 @@ bool Simulation::resume(NodeId node) {
         if (has_.history) {
             check_properties(node, true);
         }
+    } else {
+        await_start(node, true);
     }
     if (const Inbox& inbox = inboxes_[node - 1]; inbox.in_progress) {
         slot.busy_until = now_ + inbox.left;

@@ -252,12 +252,26 @@ def sweep(
 
 def warnings_of(result: Sweep, until: Precision | None) -> list[str]:
     """Says how many trials could not be measured, and where a `Precision` was not reached."""
-    found = [_unmeasured_warning(result)]
+    found = [_unmeasured_warning(result), _no_time_warning(result)]
     if until is not None and not result.interrupted:
         reasons = {k: until._judge_precision(result, k)[1] for k in range(len(result))}
         if said := result._quote_first_reason(until.measure, reasons):
             found.append(f"until: {said}")
     return [warning for warning in found if warning]
+
+
+def _no_time_warning(result: Sweep) -> str | None:
+    """Says if all trials of a schedule ended at the instant at which measuring started."""
+    for number, point in enumerate(result.points):
+        if point.experiment.startswith("schedule") and "elapsed_ms" in result.measures:
+            elapsed = result.column("elapsed_ms", point=number)
+            if (elapsed == 0).any() and not (elapsed > 0).any():
+                return (
+                    f"the trials of point {number} measured nothing, because the cluster still had "
+                    "its leader right after the last action. To see a later effect, such as that "
+                    "of a handover or a slow disk, pass until='horizon' and horizon_ms"
+                )
+    return None
 
 
 def _unmeasured_warning(result: Sweep) -> str | None:

@@ -125,7 +125,7 @@ TEST_CASE("measures: agreement does not wait for a member that crashed before it
     t.set_view(5, 1, Role::follower, 2, 1);
     CHECK_FALSE(t.monitor.agreed());
     CHECK(t.monitor.why_not_agreed(t.views) == "node 3 has never started");
-    t.monitor.on_never_started(3, {t.views, t.network, Instant{} + ms(7)});
+    t.monitor.await_start(3, false, {t.views, t.network, Instant{} + ms(7)});
     CHECK(t.monitor.agreed());
     CHECK(t.monitor.measures().first_agreement == Instant{} + ms(7));
     t.set_view(8, 1, Role::follower, no_node, 1);

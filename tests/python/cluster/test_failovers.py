@@ -109,6 +109,23 @@ def test_a_trial_without_a_leader_to_isolate_is_not_measured() -> None:
     assert result.cluster(0, result["measured"].argmin()).leader is None
 
 
+def test_a_schedule_says_if_its_trials_end_before_the_action_takes_effect() -> None:
+    removal = [(100, actions.command("leader", "RemoveMember", member=1))]
+    hasty = experiments.schedule(removal, leader=1, measure_from=0, horizon_ms=1000)
+    with pytest.warns(UserWarning, match="until='horizon'"):
+        el.sweep(el.RaftLog(5), experiment=hasty, trials=3)
+    result = el.sweep(el.RaftLog(5), experiment=hasty.replaced(until="horizon"), trials=3)
+    assert (result["agreed_ms"] > 0).all()
+
+
+def test_agreement_waits_again_for_a_node_that_resumes_before_its_start() -> None:
+    late = {2: el.Machine(start_ms=300)}
+    cluster = el.Cluster(el.Raft(3), initial_leader=1, machines=late, seed=1)
+    cluster.pause(2, resume_after_ms=50)
+    cluster.run(400)
+    assert cluster.metrics["no_agreed_leader_ms"] == 250
+
+
 def test_a_long_link_does_not_shorten_the_detection() -> None:
     # The last heartbeat left on average 25 ms before the crash, and the first of four timeouts
     # takes 150 + 150 / 5 ms.

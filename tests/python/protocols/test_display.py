@@ -104,13 +104,14 @@ def test_a_queue_shows_who_watches_whom_and_when_its_head_expires(name: str) -> 
     def queue() -> Any:
         return snapshot(cluster)["nodes"]["4"]["values"][0]["items"]
 
-    assert [(item["node"], item["watchers"]) for item in queue()] == [(2, [1]), (1, [3]), (3, [])]
+    a, b = (3, 1) if name == "zk_recipe" else (1, 3)
+    assert [(item["node"], item["watchers"]) for item in queue()] == [(2, [a]), (a, [b]), (b, [])]
     until_ms = queue()[0]["until_ms"]
     cluster.run(until=until_ms - 0.01)
     assert queue()[0]["node"] == 2
     # etcd looks for expired leases only every 500 ms.
     cluster.run(until=until_ms + (500.01 if name == "etcd_recipe" else 0.01))
-    assert queue()[0]["node"] == 1
+    assert queue()[0]["node"] == a
 
 
 def test_a_lease_runs_out_when_it_says_and_the_resource_shows_the_highest_token() -> None:

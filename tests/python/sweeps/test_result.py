@@ -89,7 +89,7 @@ ISOLATION = [(100, el.actions.isolate("leader"))]
         (X.cold_start(until="elected"), "elected", "elected"),
         (X.leader_crash(until="committed"), "elected committed", "committed"),
         (X.partition(), "elected agreed split_brain", "agreed"),
-        (X.pause(), "elected agreed split_brain", "agreed"),
+        (X.pause(), "elected agreed", "agreed"),
         (X.rolling_restart(), "no_leader no_agreed_leader", "no_leader"),
         (X.rolling_restart(until="committed"), "no_commit no_leader no_agreed_leader", "no_commit"),
         (X.schedule(ISOLATION, leader=1, measure_from=0), f"elected agreed {DOWNTIMES}", "agreed"),

@@ -293,7 +293,7 @@ def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: A
         experiments.leader_crash(horizon_ms=2000, **beat),
         experiments.pause(lasting_ms=400, horizon_ms=2000, **beat),
         experiments.partition(lasting_ms=(300, 500), **beat),
-        experiments.rolling_restart(horizon_ms=9000, leader=leader),
+        experiments.rolling_restart(start_ms=(900, 1000), horizon_ms=9000, leader=leader),
         experiments.schedule(
             [((10, 90), el.actions.crash(2)), (200, el.actions.restart(2))], measure_from=0
         ),
