@@ -57,15 +57,8 @@ TimedAction = tuple[Any, Action]
 FIRST, ANY = "first", "any"
 
 # In these protocols, the labels decide who leads a healthy cluster.
-_ORDERED_BY_LABEL = (
-    "bully",
-    "garcia_molina",
-    "heartbeat_election",
-    "invitation",
-    "omega",
-    "ring",
-    "swim",
-)
+_HIGHEST_LEADS = ("bully", "garcia_molina", "invitation", "ring")
+_ORDERED_BY_LABEL = (*_HIGHEST_LEADS, "heartbeat_election", "omega", "swim")
 # The options of built-in protocols by which one possible leader may differ from another.
 _OPTIONS_BY_NODE = ("histories", "logs", "priorities", "terms")
 # The trials of a partition take turns through about this many splits at most.
@@ -109,8 +102,7 @@ def _built_in_name(protocol: Any) -> str:
 def _possible_leaders(protocol: Any, config: Mapping[str, Any]) -> Iterator[Label]:
     """Yields the nodes that ``protocol`` accepts as its initial leader, or raises ValueError."""
     refusals = []
-    # Bully's nodes ignore the heartbeats of a lower node, so only the highest can stay the leader.
-    for node in protocol.labels[:: -1 if _built_in_name(protocol) == "bully" else 1]:
+    for node in protocol.labels[:: -1 if _built_in_name(protocol) in _HIGHEST_LEADS else 1]:
         try:
             setup = {name: config[name] for name in ("nodes", "options") if name in config}
             setup |= {"initial_leader": node, "seed": 0}
@@ -131,9 +123,28 @@ def _leader_matters(protocol: Any, config: Mapping[str, Any]) -> bool:
         options = protocol.options
         if any(map(options.get, _OPTIONS_BY_NODE)) or isinstance(options.get("quorum"), Mapping):
             return True
+    elif any(
+        Cluster(protocol, initial_leader=node, seed=0, record=False).leader != node
+        for node in (protocol.labels[0], protocol.labels[-1])
+    ):
+        return False  # The protocol ignores its initial leader.
     elif protocol.topology.edges is not None:
         return True
-    return any([config.get("network", {}).get("links"), config.get("nodes"), config.get("options")])
+    named = (node for action in config.get("actions", ()) for node in targets_of(action))
+    differ = config.get("network", {}).get("links") or config.get("nodes") or config.get("options")
+    return bool(differ) or any(node in protocol.labels for node in named)
+
+
+def targets_of(action: Any, *, deferred: bool = True) -> Iterator[Any]:
+    """Yields the nodes and roles that an action names, and by default its deferred action too."""
+    if isinstance(action, Mapping):
+        names = ["node", "sender", "receiver", "groups", *(["do"] if deferred else [])]
+        action = [action[name] for name in names if name in action]
+    if isinstance(action, (list, tuple)):
+        for part in action:
+            yield from targets_of(part, deferred=deferred)
+    else:
+        yield action
 
 
 def worst_link(network: Mapping[str, Any]) -> tuple[float, float]:
@@ -296,7 +307,8 @@ class Experiment:
             return [None]
         if leader not in (FIRST, ANY) or leader in protocol.labels:
             return [_check_member("leader", leader, protocol)]
-        rotates = leader == ANY and _leader_matters(protocol, config)
+        actions = [*config.get("actions", ()), *(a for _, a in self._moments(protocol, config))]
+        rotates = leader == ANY and _leader_matters(protocol, {**config, "actions": actions})
         return list(itertools.islice(_possible_leaders(protocol, config), None if rotates else 1))
 
     def _turns(
@@ -407,9 +419,10 @@ class WithLeader(Experiment):
             that name, or else the time between its pings, checks or lease renewals. For a protocol
             of your own without that option, the default ``at`` uses 1000 ms.
         leader: The initial leader. "first" is the first node that may lead, so never a non-voter
-            or a witness, and in Bully the highest. The default, "any", is the same if all nodes and
-            links are alike, and otherwise the trials take turns through all nodes that may lead.
-            With None, the cluster elects its own leader during ``warm_up_ms``.
+            or a witness, and the highest where that wins, as in Bully. The default, "any", is the
+            same if all nodes, links and faults are alike, and otherwise the trials take turns
+            through all nodes that may lead. With None, the cluster elects its own leader during
+            ``warm_up_ms``.
         warm_up_ms: How long the cluster runs before the first of those heartbeat intervals.
     """
 
@@ -521,8 +534,8 @@ class Partition(WithLeader):
         lasting_ms: How long the partition lasts. A range is sampled uniformly. With None, it never
             heals.
         leader_side: The number of members on the leader's side. The side consists of the leader and
-            the voters that come after it. If the trials take turns through the leaders, they also
-            do so through its companions. The default is the largest minority.
+            the voters that come after it. With ``leader="any"``, the trials take turns
+            through its possible companions instead. The default is the largest minority.
     """
 
     kind: ClassVar[str] = "partition"
@@ -549,10 +562,10 @@ class Partition(WithLeader):
         members = list(protocol.labels)
         # Each choice holds the places of the leader's companions, counted from the leader.
         choices: list[Sequence[int]] = [()]
-        if len(leaders) > 1:
+        if self.leader == ANY:
             places = range(1, sum(map(cluster.is_voter, members)))
             count = min((self.leader_side or max(1, len(places) // 2)) - 1, len(places))
-            most, draw = max(1, _MAX_SPLITS // len(leaders)), random.Random(0)
+            most, draw = max(1, _MAX_SPLITS // len(members)), random.Random(0)
             choices = (
                 list(itertools.combinations(places, count))
                 if math.comb(len(places), count) <= most

@@ -227,7 +227,10 @@ def run(
         cluster.run(until=end_ms)
     else:
         cluster.run(until=max((end for _, end, _ in actions), default=0.0))
-        cluster.run_until_leader(SETTLE_MS, agreed=True)
+        if cluster._explain()[0] == "cut_off":
+            cluster.run_until_new_leader(SETTLE_MS, agreed=True)
+        else:
+            cluster.run_until_leader(SETTLE_MS, agreed=True)
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
     report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)

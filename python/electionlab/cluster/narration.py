@@ -150,7 +150,7 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     else:
         when = f" of {word} {epoch}" if epoch else ""
         lines = [f"Leader: node {leader}{when}, at {cluster.now:.3f} ms"]
-    if outcome["agreed"]:
+    if outcome["agreed"] and state != "cut_off":
         lines.append("Every live node follows it.")
     elif set(outcome["views"].values()) == {leader}:
         lines.append(f"Every live node follows it, but {why}.")

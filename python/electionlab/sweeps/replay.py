@@ -8,6 +8,7 @@ from typing import Any
 
 from electionlab import _core
 from electionlab.cluster.cluster import Cluster
+from electionlab.experiments import targets_of
 from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.chunks import run_custom_trial
 from electionlab.sweeps.points import Point, Work
@@ -31,16 +32,11 @@ def start_trial(point: Point, trial: int, *, measured: bool = True, record: bool
         if isinstance(action, list):
             action = action[trial % len(action)]
         cluster.run(at_ms, max_events=NO_LIMIT)
-        targets = [action.get(name) for name in ("node", "sender", "receiver", "groups")]
-        if cluster.leader is not None or not _names_leader(targets):
+        if cluster.leader is not None or "leader" not in targets_of(action, deferred=False):
             cluster.act(action)
         if not measured and form["from"] in (index, -1):
             break
     return cluster
-
-
-def _names_leader(nodes: Any) -> bool:
-    return any(map(_names_leader, nodes)) if isinstance(nodes, (list, tuple)) else nodes == "leader"
 
 
 def replay_trial(
@@ -65,8 +61,8 @@ def replay_trial(
     elif row["measured"]:
         # The engine's own run has told at which event and at what time the trial ends.
         cluster.run(max_events=int(row["event_count"]) - cluster.event_count)
-        if row["censored"] or work.experiment["until"] == "horizon":
-            cluster.run(max(float(row["from_ms"] + row["elapsed_ms"]), cluster.now))
+        if (end_ms := round(float(row["from_ms"] + row["elapsed_ms"]), 6)) > round(cluster.now, 6):
+            cluster.run(end_ms)
     return cluster, row
 
 

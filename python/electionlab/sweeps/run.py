@@ -33,7 +33,7 @@ from electionlab._util.validation import (
     warn_direct_caller,
     whole_number,
 )
-from electionlab.experiments import Experiment
+from electionlab.experiments import Experiment, Partition, Pause
 from electionlab.model.network import Machine, Network
 from electionlab.model.timeout_policy import watch_parameters
 from electionlab.model.user_protocol import UserProtocol
@@ -252,7 +252,7 @@ def sweep(
 
 def warnings_of(result: Sweep, until: Precision | None) -> list[str]:
     """Says how many trials could not be measured, and where a `Precision` was not reached."""
-    found = [_unmeasured_warning(result), _no_time_warning(result)]
+    found = [_unmeasured_warning(result), _no_time_warning(result), _short_fault_warning(result)]
     if until is not None and not result.interrupted:
         reasons = {k: until._judge_precision(result, k)[1] for k in range(len(result))}
         if said := result._quote_first_reason(until.measure, reasons):
@@ -270,6 +270,22 @@ def _no_time_warning(result: Sweep) -> str | None:
                     f"the trials of point {number} measured nothing, because the cluster still had "
                     "its leader right after the last action. To see a later effect, such as that "
                     "of a handover or a slow disk, pass until='horizon' and horizon_ms"
+                )
+    return None
+
+
+def _short_fault_warning(result: Sweep) -> str | None:
+    """Says if a fault of the default length often ended before the leader was replaced."""
+    stage = next((name for name in ("elected_ms", "agreed_ms") if name in result.measures), None)
+    for number, point in enumerate(result.points):
+        kind = {"partition": Partition, "pause": Pause}.get(point.experiment.partition("(")[0])
+        if stage and kind and "lasting_ms" not in point.experiment:
+            outlasted = result.column(stage, point=number) >= kind().parameters["lasting_ms"]
+            if outlasted.sum() > 0.05 * len(outlasted):
+                return (
+                    f"in {outlasted.sum():,} of {len(outlasted):,} trials of point {number}, the "
+                    f"fault of {point.experiment} ended before the failover, so the old leader may "
+                    "simply have come back. To time its replacement, pass a longer lasting_ms"
                 )
     return None
 

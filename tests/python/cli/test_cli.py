@@ -124,6 +124,12 @@ def test_each_option_means_what_the_library_means(
     assert got["trace_hash"] == same.trace.hash
 
 
+def test_run_waits_for_the_successor_of_a_leader_that_is_cut_off() -> None:
+    out = call(*shlex.split("run raft -n 3 --initial-leader 1 --partition 1/2,3@100 -q")).stdout
+    assert "Node 1 lost at 100.000 ms" in out
+    assert "never" not in out
+
+
 def test_one_leader_at_a_time_makes_split_brain_a_failure() -> None:
     split = ["run", "bully", "-n", "4", "--partition", "1,2/3,4@300ms", "--until", "900", "-q"]
     out = call(*split).stdout

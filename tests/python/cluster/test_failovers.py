@@ -126,6 +126,22 @@ def test_agreement_waits_again_for_a_node_that_resumes_before_its_start() -> Non
     assert cluster.metrics["no_agreed_leader_ms"] == 250
 
 
+@pytest.mark.parametrize("fault", [experiments.partition, experiments.pause])
+def test_a_sweep_says_if_the_default_fault_is_too_short_for_the_protocol(fault: Any) -> None:
+    with pytest.warns(UserWarning, match="lasting_ms"):
+        el.sweep(el.presets["kafka_kraft"].make(3), experiment=fault(), trials=5)
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [el.Bully, el.GarciaMolina, el.HeartbeatElection, el.Invitation, el.Omega, el.Ring, el.Swim],
+)
+def test_the_leader_that_crashes_is_the_one_that_the_labels_elect(kind: Any) -> None:
+    cold = el.Cluster(kind(4), seed=1)
+    cold.run(3000)
+    assert el.sweep(kind(4), trials=1)["old_leader"][0] == cold.leader
+
+
 def test_a_long_link_does_not_shorten_the_detection() -> None:
     # The last heartbeat left on average 25 ms before the crash, and the first of four timeouts
     # takes 150 + 150 / 5 ms.
@@ -143,6 +159,7 @@ def test_the_trials_take_turns_through_the_leaders_unless_one_is_named() -> None
 
     far = far_from("a", "bcd")
     assert old_leaders() == "aaaaaa"
+    assert old_leaders(faults=[actions.at(0, actions.set_disk("a", 5))]) == "acdacd"
     assert old_leaders(network=far) == "acdacd"
     assert old_leaders(network=far, experiment=experiments.leader_crash(leader="c")) == "cccccc"
 
@@ -158,9 +175,12 @@ def test_a_partition_of_unequal_nodes_tries_every_minority() -> None:
 
 @pytest.mark.slow
 def test_tail_measures_a_partition_of_unequal_nodes_as_a_sweep_does() -> None:
-    given: Any = {"experiment": experiments.partition(), "network": far_from("a", "bc")}
+    given: Any = {
+        "experiment": experiments.partition(lasting_ms=900),
+        "network": far_from("a", "bc"),
+    }
     raft = el.Raft(list("abc"))
     counted = (el.sweep(raft, trials=20_000, **given)["agreed_ms"] > 800).mean()
     assert el.sweeps.tail(raft, 800, **given).value == pytest.approx(counted, rel=0.1)
-    with pytest.raises(ValueError, match="lasting_ms=1000"):
+    with pytest.raises(ValueError, match="lasting_ms=900"):
         el.sweeps.tail(raft, 2000, **given)
