@@ -165,7 +165,7 @@ def test_the_trials_take_turns_through_the_leaders_unless_one_is_named() -> None
 
 
 def test_a_partition_of_unequal_nodes_tries_every_minority() -> None:
-    split, far = experiments.partition(), far_from("a", "bcde")
+    split, far = experiments.partition(lasting_ms=None), far_from("a", "bcde")
     result = el.sweep(el.Raft(list("abcde")), experiment=split, network=far, trials=20)
     cuts = result.points[0].definition["experiment"]["moments"][0]["action"]
     turns = {(old, *cut["groups"][0]) for old, cut in zip(result["old_leader"], cuts, strict=True)}

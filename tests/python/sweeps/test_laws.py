@@ -40,6 +40,7 @@ def assert_same_distribution(one: Any, other: Any, measure: str) -> None:
 @pytest.mark.parametrize("experiment", ["leader_crash", "pause", "partition", "cold_start"])
 @pytest.mark.parametrize("odd", ["link", "machine", "options"])
 @pytest.mark.parametrize("kind", [el.Raft, el.RaftLog, el.Lease, el.ZkLock, el.ZkRecipe])
+@pytest.mark.filterwarnings("ignore:.*lasting_ms")
 def test_renaming_or_reordering_the_nodes_changes_no_distribution(
     kind: Any, odd: str, experiment: str
 ) -> None:

@@ -98,6 +98,7 @@ ISOLATION = [(100, el.actions.isolate("leader"))]
     ],
     ids=str,
 )
+@pytest.mark.filterwarnings("ignore:.*measured nothing")
 def test_the_default_measures_suit_the_experiment(experiment: Any, shown: str, main: str) -> None:
     result = el.sweep(el.RaftLog(3), experiment=experiment, trials=5, threads=1)
     medians = [name for name in result.to_frame().columns if name.endswith("_p50_ms")]
