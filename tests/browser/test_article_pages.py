@@ -26,7 +26,7 @@ ENDS = {
     "head_start": ("Nobody leads", "Node 3 leads. It took one election, .* downtime was 140"),
     "draws": ("Node 2 leads", "Node 3 leads"),
     "width": ("median (over )?[0-9.]+.s,", "median 235.ms"),
-    "delay": ("median 143.ms", "median 990.ms"),
+    "delay": ("median 143.ms", "median 1.s"),
     "too_short": ("changes 10 times", "Node 1 keeps leading"),
     "silence": ("One leader", "Two leaders. Nodes 4 and 5"),
     "votes": ("Two leaders", "Nobody leads. .* than three votes"),

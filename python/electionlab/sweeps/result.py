@@ -738,8 +738,8 @@ class Sweep:
             needed, the columns violated, unmeasured and censored count such trials, and a column
             such as agreed_p50_at_least marks the values that are only lower bounds. "all" adds the
             point's number and seed, and for each time the number of trials that it is based on and
-            that are censored. "trial" adds the point and trial numbers, and puts "swept_" before a
-            swept name that a measure has too. Ranges appear as text, such as "150-300".
+            that are censored. "trial" adds the point and trial numbers, and puts ``swept_`` before
+            a swept name that a measure has too. Ranges appear as text, such as "150-300".
 
         Raises:
             ValueError: ``per`` is none of these.
