@@ -55,7 +55,9 @@ def agrees_with_plain_trials(protocol: Any, share: float, trials: int, **setting
 
 
 @pytest.mark.slow
+# Garcia-Molina assumes no loss, so some of its trials break an invariant or never agree.
 @pytest.mark.filterwarnings("ignore:.*to lose", "ignore:.*violated one_coordinator")
+@pytest.mark.filterwarnings("ignore:.*unfinished, so the interval is open")
 @pytest.mark.parametrize("name", [n for n, kind in PROTOCOLS.items() if kind.about["fails_over"]])
 def test_each_protocol_that_fails_over_agrees_with_plain_trials(name: str) -> None:
     agrees_with_plain_trials(PROTOCOLS[name](3), 0.03, 5000, network=ROUGH)
