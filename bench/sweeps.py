@@ -375,7 +375,7 @@ def needless_elections() -> None:
     for low, high in ((150, 300), (156, 281), (260, 360)):
         raft = el.Raft(5, election_timeout_ms=(low, high))
         start = time.process_time()
-        rate = el.sweeps.needless_elections(raft, network)
+        rate = el.sweeps.needless_elections(raft, network, count_events=0)
         middle = time.process_time()
         el.sweep(raft, network=network, experiment=hour, trials=hours, threads=1, progress=False)
         per_month = (time.process_time() - middle) * 720 / hours

@@ -6,10 +6,10 @@ The conditions are harsh, so that there is something to count. Arguments select 
 from __future__ import annotations
 
 import sys
+import warnings
 from typing import Any, NamedTuple
 
 import electionlab as el
-from electionlab.actions import at_random, command, pause, set_link
 from electionlab.sweeps.needless import MONTH_MS
 
 HOUR_MS = 3_600_000
@@ -22,8 +22,6 @@ class Case(NamedTuple):
     protocol: Any
     network: el.Network
     hours: float
-    machine: el.Machine = el.Machine()
-    faults: tuple[Any, ...] = ()
 
 
 def lossy(loss: float, **more: Any) -> el.Network:
@@ -32,13 +30,13 @@ def lossy(loss: float, **more: Any) -> el.Network:
 
 
 TCP = {"retransmission_timeout_ms": 200}
-WRITES = at_random(command("leader", "Propose", value=1), every_ms=500, repair_after_ms=False)
-PAUSES = at_random(pause("random"), every_ms=5000, repair_after_ms=el.delays.lognormal(30, 1))
-BURSTS = at_random(set_link(el.Link(loss_probability=0.5)), every_ms=60_000, repair_after_ms=100)
 SHAPED = el.delays.lognormal(150, 0.5, min_ms=60)
 CASES = {
     "Raft, 5 % loss": Case(el.Raft(5), lossy(0.05), 20),
     "Raft with PreVote, 20 % loss": Case(el.Raft(3, pre_vote=True), lossy(0.2), 80),
+    "Raft with CheckQuorum, 10 % loss": Case(
+        el.Raft(3, pre_vote=True, check_quorum=True), lossy(0.1), 20
+    ),
     "Raft, log-normal timeouts": Case(
         el.Raft(3, election_timeout_ms=SHAPED, heartbeat_interval_ms=50), lossy(0.01), 10
     ),
@@ -48,13 +46,7 @@ CASES = {
     "Raft, one bad link": Case(
         el.Raft(3), lossy(0.05, links={(1, 2): el.Link(loss_probability=0.06)}), 20
     ),
-    "Raft, pauses": Case(el.Raft(3), el.Network(), 20, faults=(PAUSES,)),
-    "Raft, bursts of loss": Case(el.Raft(3), el.Network(), 40, faults=(BURSTS,)),
     "etcd, TCP, 15 % loss": Case(ETCD.make(3), lossy(0.15, **TCP), 30),
-    "RaftLog, slow disks": Case(
-        el.RaftLog(3), el.Network(), 12, el.Machine(write_delay_ms=el.delays.lognormal(10, 1)),
-        (WRITES,),
-    ),
     "Zab, TCP, 0.5 % loss": Case(el.Zab(3), lossy(0.005, **TCP), 5),
     "MultiPaxos, 5 % loss": Case(el.MultiPaxos(3), lossy(0.05), 20),
     "Viewstamped, 5 % loss": Case(el.Viewstamped(3), lossy(0.05), 20),
@@ -64,14 +56,14 @@ CASES = {
     "Lease, 1 % loss": Case(el.Lease(2), lossy(0.01), 10),
     "KubernetesLease, 3 % loss": Case(el.KubernetesLease(2), lossy(0.03), 40),
     "ZkLock, 10 % loss": Case(el.ZkLock(2), lossy(0.1), 20),
-}  # fmt: skip
+}
 
 
-def estimate(case: Case, **options: Any) -> el.sweeps.Estimate:
-    """The estimated rate per month."""
-    return el.sweeps.needless_elections(
-        case.protocol, case.network, machine=case.machine, faults=case.faults, **options
-    )
+def estimate(case: Case) -> el.sweeps.Estimate:
+    """The rate per month by importance sampling alone."""
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", el.types.UsageWarning)  # The result holds the warning.
+        return el.sweeps.needless_elections(case.protocol, case.network, count_events=0)
 
 
 def count(case: Case) -> tuple[int, float]:
@@ -79,16 +71,12 @@ def count(case: Case) -> tuple[int, float]:
     runs = el.sweep(
         case.protocol,
         network=case.network,
-        machine=case.machine,
-        faults=case.faults,
         experiment=el.experiments.schedule([], leader=1, until="horizon", horizon_ms=HOUR_MS / 6),
         trials=round(6 * case.hours),
         threads=1,
         progress=False,
     )
     won = runs.column("leaderships") - 1
-    if case.faults:  # A leader that resumes after a stall would count as a leadership.
-        won = runs.column("epochs_with_candidates") - runs.column("split_votes")
     return int(won.sum()), float(won.mean()) * MONTH_MS / (HOUR_MS / 6)
 
 
@@ -98,4 +86,6 @@ if __name__ == "__main__":
         if not sys.argv[1:] or any(word in name for word in sys.argv[1:]):
             rate, share = estimate(case), case.hours * HOUR_MS / MONTH_MS
             ends = f"{rate.value * share:.0f} [{rate.low * share:.0f}, {rate.high * share:.0f}]"
+            if rate.at_most:
+                ends = f"at most {rate.high * share:.0f}"
             print(f"| {name} | {case.hours} | {ends} | {count(case)[0]} |", flush=True)

@@ -263,10 +263,12 @@ EL_SMALL void bind_policy(py::module_& m) {
         "check_timeout_policy",
         [](const std::string& build, const py::dict& parameters) {
             const auto policy = make_loaded_policy(build, from_python(parameters, "parameters"));
-            return py::make_tuple(to_python(policy->parameters()), enum_name(policy->traits.drawn));
+            return py::make_tuple(to_python(policy->parameters()), enum_name(policy->traits.drawn),
+                                  policy->traits.observes);
         },
         py::arg("build"), py::arg("parameters"),
-        "The parameters of a loaded policy with defaults filled in, and how its ranges are drawn.");
+        "The parameters of a loaded policy with defaults filled in, how its ranges are drawn, and "
+        "whether it defines observe.");
 }
 
 }  // namespace electionlab::bindings

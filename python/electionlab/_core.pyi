@@ -560,9 +560,9 @@ def check_resource(resource: typing.Any) -> None:
     """
     Raises ValueError if a resource's settings are invalid.
     """
-def check_timeout_policy(build: str, parameters: dict[str, typing.Any]) -> tuple[typing.Any, str]:
+def check_timeout_policy(build: str, parameters: dict[str, typing.Any]) -> tuple[typing.Any, str, bool]:
     """
-    The parameters of a loaded policy with defaults filled in, and how its ranges are drawn.
+    The parameters of a loaded policy with defaults filled in, how its ranges are drawn, and whether it defines observe.
     """
 def closest(given: str, names: collections.abc.Sequence[str]) -> str:
     """
@@ -645,7 +645,7 @@ def run_watched(work: collections.abc.Callable[..., typing.Any], check: collecti
     """
 def sample_silences(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], request: dict[str, typing.Any]) -> list[typing.Any]:
     """
-    Samples runs with forced silences, and returns the arrays weights, leaderless and choices. sweep/silences.h describes them and the request.
+    Samples runs with forced silences, and returns the arrays weights, leaderless, choices and times_ms. sweep/silences.h describes them and the request.
     """
 def split_trials(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], experiment: dict[str, typing.Any], levels_ms: list[typing.Any], adds_levels: bool, particles: typing.SupportsInt | typing.SupportsIndex, first: typing.SupportsInt | typing.SupportsIndex, stop: StopFlag) -> dict[str, typing.Any]:
     """

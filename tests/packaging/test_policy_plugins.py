@@ -79,6 +79,7 @@ def backoff(tmp_path_factory: pytest.TempPathFactory) -> Any:
 
 def swept(policy: Any, make: Any = el.Raft, **settings: Any) -> Any:
     protocol = make(5, election_timeout_ms=(150, 155), timeout_policy=policy)
+    settings.setdefault("experiment", el.experiments.leader_crash(warm_up_ms=0))
     return el.sweep(protocol, trials=300, common_random_numbers=True, **settings)
 
 

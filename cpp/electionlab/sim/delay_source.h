@@ -1,12 +1,9 @@
 // Lets an estimator replace the random delays of a simulation with draws of its own.
 #pragma once
 
-#include "electionlab/core/distribution.h"
 #include "electionlab/core/ids.h"
-#include "electionlab/core/random.h"
 #include "electionlab/core/time.h"
 #include "electionlab/node/timer.h"
-#include "electionlab/sim/network.h"
 
 namespace electionlab {
 
@@ -17,10 +14,7 @@ class DelaySource {
     static constexpr Duration lost{INT64_MAX};
 
     /// Returns the delay of a message that is sent now, including retransmissions and reordering.
-    virtual Duration message(NodeId from, NodeId to, const Link& link, Duration drawn) = 0;
-    /// Returns the time of a disk write, the time to process a message, or a timer's lateness.
-    virtual Duration stall(Purpose purpose, NodeId node, const Distribution& distribution,
-                           Duration drawn) = 0;
+    virtual Duration message(NodeId from, NodeId to, Duration drawn) = 0;
     /// Returns the timeout of a timer that is being armed.
     virtual Duration timeout(NodeId node, const TimerSpec& spec, Duration drawn) = 0;
 

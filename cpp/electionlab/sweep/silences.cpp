@@ -51,8 +51,8 @@ EL_COLD Duration ranked(const Distribution& distribution, std::uint64_t rank) {
 
 // Something that draws delays, such as one direction of a link.
 struct Source {
-    // A message's delay has three independent parts: the link's delay, loss and reordering. Other
-    // sources have only the first part.
+    // A message's delay has three independent parts: the link's delay, loss and reordering. A
+    // timeout has only the first part.
     using Parts = std::array<std::uint64_t, 3>;
     struct Draw {
         int step;
@@ -62,9 +62,7 @@ struct Source {
     Purpose purpose = Purpose::network;
     NodeId from = no_node;
     NodeId to = no_node;
-    Link link;  // for other sources than links, only `delay` is set
-    Action fault;
-    double faults_per_step = 0;
+    Link link;
     // A draw reaches level k if one of its parts is longer than k steps, which is the case if that
     // part's rank is below `limits[k]`. `chances[k]` is the probability of this. A timeout reaches
     // level k if it is among the shortest 4^-k of all timeouts.
@@ -182,17 +180,16 @@ class Sampler final : public DelaySource {
     EL_COLD void run(std::uint64_t trial, Table& table) {
         const std::uint64_t seed = simulation_.config().seed;
         simulation_.reset(seed, trial);
-        simulation_.draw_delays_from(this);
+        if (!sources_.empty()) {
+            simulation_.draw_delays_from(this);
+        }
         stream_ = random_stream(trial_key(seed, trial), no_node, Purpose::scenario);
         words_ = 0;
         end_ = Instant{uniform_integer(word(), ends_.min.ns, ends_.max.ns)};
         choose_silences(table);
-        for (std::size_t i = 0; i < sources_.size(); ++i) {
-            sources_[i].draws.clear();
-            sources_[i].first_draw.clear();
-            if (sources_[i].purpose == Purpose::fault_plan) {
-                schedule_faults(i);
-            }
+        for (Source& source : sources_) {
+            source.draws.clear();
+            source.first_draw.clear();
         }
         double weight = 0;
         is_counted_ = false;
@@ -201,6 +198,7 @@ class Sampler final : public DelaySource {
         while (run_to_election()) {
             if (step_of(simulation_.now()) >= -before_) {
                 weight += 1 / likelihood_ratio();
+                table.times_ms.push_back((simulation_.now() - Instant{}).to_ms());
             }
         }
         table.weights.push_back(weight);
@@ -208,15 +206,9 @@ class Sampler final : public DelaySource {
                                    time_of(-longest_));
     }
 
-    Duration message(NodeId from, NodeId to, const Link& link, Duration drawn) override {
+    Duration message(NodeId from, NodeId to, Duration drawn) override {
         const std::size_t i = find(Purpose::network, from, to);
-        // A fault may have changed the link, and then the levels do not apply.
-        return i < sources_.size() && sources_[i].link == link ? draw_now(i) : drawn;
-    }
-    Duration stall(Purpose purpose, NodeId node, const Distribution& distribution,
-                   Duration drawn) override {
-        const std::size_t i = find(purpose, node, no_node);
-        return i < sources_.size() && sources_[i].link.delay == distribution ? draw_now(i) : drawn;
+        return i < sources_.size() ? draw_now(i) : drawn;
     }
     Duration timeout(NodeId node, const TimerSpec& spec, Duration drawn) override {
         const bool is_shaped = spec.policy == TimeoutPolicy::from_distribution;
@@ -240,27 +232,12 @@ class Sampler final : public DelaySource {
  private:
     EL_SMALL void read_source(const Value& given, const ActionScope& scope) {
         Source& source = sources_.emplace_back();
-        const Value& kind = given["kind"];
-        if (kind == Value("fault")) {
-            source.purpose = Purpose::fault_plan;
-            source.fault = action_from_value(given["action"], scope);
-            source.link.delay = source.fault.plan.repair_after;
-            source.faults_per_step = step_.to_ms() / std::max(number(given["gap_ms"], 1e30), 1e-3);
-        } else if (source.from = node_from_value(given["from"], scope, "from");
-                   kind == Value("link")) {
+        source.from = node_from_value(given["from"], scope, "from");
+        if (given["kind"] == Value("link")) {
             source.to = node_from_value(given["to"], scope, "to");
             source.link = simulation_.config().network.link(source.from, source.to);
-        } else if (kind == Value("timeout")) {
-            source.purpose = Purpose::timer;
         } else {
-            const NodeConfig& node = simulation_.config().node(source.from);
-            const bool disk = kind == Value("disk"), timer = kind == Value("timer");
-            source.purpose = disk    ? Purpose::disk
-                             : timer ? Purpose::timer_lateness
-                                     : Purpose::processing;
-            source.link.delay = disk    ? node.write_delay
-                                : timer ? node.timer_lateness
-                                        : node.processing;
+            source.purpose = Purpose::timer;
         }
         source.find_levels(step_, longest_);
     }
@@ -400,47 +377,15 @@ class Sampler final : public DelaySource {
         return draw(sources_[i], step, level);
     }
 
-    // Schedules the faults of a whole run. A silence adds one fault in its first step, which lasts
-    // at least into its last step.
-    EL_SMALL void schedule_faults(std::size_t i) {
-        Source& source = sources_[i];
-        const auto add = [&](Instant at, int level) {
-            Action once = source.fault;
-            once.plan.from = at;
-            once.plan.interval = Distribution::constant(nanoseconds(1));
-            once.plan.until = at + nanoseconds(2);
-            once.plan.repair_after = Distribution::constant(draw(source, step_of(at), level));
-            simulation_.apply(once);
-        };
-        const Silence& silence = silences_[i];
-        const int level = silence.end - silence.start - 1;
-        bool adds = level >= 0 && source.chance_of(level) > 0;
-        const Instant added =
-            time_of(silence.start) + Duration{uniform_integer(word(), 0, step_.ns - 1)};
-        for (double steps = earliest_;;) {
-            steps -= exact::log(open_unit(word())) / source.faults_per_step;
-            const double ns = std::min<double>(steps, after_) * static_cast<double>(step_.ns);
-            const Instant at = end_ + Duration{static_cast<std::int64_t>(ns)};
-            if (adds && added <= at) {
-                add(added, level);
-                adds = false;
-            }
-            if (steps >= after_) {
-                return;
-            }
-            add(at, 0);
-        }
-    }
-
     // Runs to the next election, and returns false if the run ends first. If the leader steps down
     // before its successor is elected, the election counts at that earlier time, because a long
-    // fault can postpone the election itself beyond the end of the run.
+    // silence can postpone the election itself beyond the end of the run.
     bool run_to_election() {
         const auto is_election = [this](const Simulation& simulation) {
             const Monitor& monitor = simulation.monitor();
             if (leaderships_ != monitor.measures().leaderships) {
                 leaderships_ = monitor.measures().leaderships;
-                // A leader that resumes from a pause begins a leadership without an election.
+                // A leader that resumes from a stall begins a leadership without an election.
                 const auto is_new = [&](NodeId node) {
                     return monitor.elected_in(node) == simulation.steps();
                 };
@@ -480,17 +425,6 @@ class Sampler final : public DelaySource {
         std::size_t i = first_draw(end);
         for (int n = 1; n <= silence.end - silence.start; ++n) {
             const std::size_t first = first_draw(end - n);
-            if (source.purpose == Purpose::fault_plan) {
-                // The faults are drawn in advance, so those of the current step are all known.
-                double long_enough = 0;
-                for (; i > first; --i) {
-                    long_enough += source.draws[i - 1].level >= n - 1 ? 1 : 0;
-                }
-                const bool is_known =
-                    source.chance_of(n - 1) > 0 && end - n <= step_of(simulation_.now());
-                ratio =
-                    is_known ? long_enough / (source.faults_per_step * source.chance_of(n - 1)) : 1;
-            }
             for (; i > first; --i) {
                 const int level = source.draws[i - 1].level;
                 double forced = 0;

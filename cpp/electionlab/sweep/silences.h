@@ -1,6 +1,6 @@
 // Estimates the rate of needless elections by importance sampling.
 //
-// Each run forces some sources of delay, such as links or disks, to be silent for a while. An
+// Each run forces some links to be silent for a while, or some timeouts to be very short. An
 // election is then weighted by the inverse of its likelihood ratio, which is taken over the whole
 // mixture of silences and over all times at which they could have been placed. The estimate is
 // therefore unbiased for every mixture. `sweeps/needless.py` chooses the mixture, and
@@ -26,6 +26,8 @@ struct Table {
     std::vector<double> leaderless;
     /// Three numbers for each unit that a run silenced: the run, the group and the pattern.
     std::vector<double> choices;
+    /// The time of each election that counts, run after run.
+    std::vector<double> times_ms;
 };
 
 /// Runs the trials that `request` describes. Times on the grid are counted in steps of "step_ms".
@@ -34,9 +36,8 @@ struct Table {
 /// - "end_ms": the range from which each run draws the time at which its silences end.
 /// - "before", "after": elections count up to this many steps before and after that time.
 /// - "longest": no silence is longer than this many steps.
-/// - "sources": each has a "kind". A "link" has "from" and "to". A "disk", "processing", "timer"
-///   (its lateness) or "timeout" has "from". A "fault" has an `at_random` "action", which then
-///   occurs as a Poisson process with the mean gap "gap_ms".
+/// - "sources": each has a "kind". A "link" has "from" and "to". A "timeout" has "from".
+///   Without sources, the runs are plain simulations that count their elections.
 /// - "groups": each has "units", which are lists of indices of sources, and "shares", which are the
 ///   probabilities that a run silences 1, 2, ... of these units. The remaining probability goes to
 ///   runs without a silence. Each silenced unit draws one of the group's "patterns". A pattern has

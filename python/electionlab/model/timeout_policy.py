@@ -129,6 +129,9 @@ class TimeoutPolicy:
         )
         return state, observe, timeout
 
+    def _observes(self) -> bool:
+        return type(self).observe is not TimeoutPolicy.observe
+
     def _parameters(self) -> dict[str, Any]:
         # A dataclass may keep its fields in slots.
         own: Any = self
@@ -202,6 +205,21 @@ def check_replacement(old: Mapping[str, Any], changes: Mapping[str, Any]) -> Non
             f"results by itself. To keep it, set drawn = {named!r} in the policy's class. To "
             "remove it, first call replace(timeout_policy='redrawn') on the protocol"
         )
+
+
+def warn_if_learning(policies: Iterable[TimeoutPolicy | None]) -> None:
+    """Warns if one of these policies, which are measured without a warm-up, defines `observe`."""
+    for policy in policies:
+        if policy is not None and policy._observes():
+            warnings.warn(
+                f"timeout_policy: {type(policy).__name__} defines observe, and may be measured "
+                "before it has learned. Give warm_up_ms to the experiment or to needless_elections "
+                "(start_ms to rolling_restart), and raise it until the answer stops moving. If the "
+                "policy needs no time, give 0",
+                UsageWarning,
+                stacklevel=user_stacklevel(),
+            )
+            return
 
 
 def watch_parameters(policies: Iterable[TimeoutPolicy | None]) -> Callable[[], None]:
@@ -292,13 +310,19 @@ def shown_state(state: Any, depth: int = 0) -> Any:
 class _LoadedPolicy(TimeoutPolicy):
     """A timeout policy that is written in C++. Its parameters are keyword arguments."""
 
+    _defines_observe: ClassVar[bool]
+
     def __init__(self, **parameters: Any) -> None:
         given = {
             name: dict(value.spec) if isinstance(value, Delay) else value
             for name, value in parameters.items()
         }
-        checked, type(self).drawn = _core.check_timeout_policy(self._build, given)
+        cls = type(self)
+        checked, cls.drawn, cls._defines_observe = _core.check_timeout_policy(self._build, given)
         vars(self).update(checked)
+
+    def _observes(self) -> bool:
+        return self._defines_observe
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Pickle cannot import this class, so another process loads the library again.

@@ -1,8 +1,8 @@
 """Estimates how often a cluster elects a leader although none has crashed.
 
-The method is adaptive importance sampling. The engine forces links, disks and nodes to be silent,
-and weights each election by how unlikely its silences were. This module learns which silences
-matter. docs/validation/rare_events.md explains the method and shows how it was checked.
+Frequent elections are counted. Rare ones are estimated by adaptive importance sampling: the engine
+forces links to be silent, and weights each election by how unlikely its silences were. This module
+learns which silences matter. docs/validation/rare_events.md explains and checks the method.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -26,13 +26,14 @@ from electionlab._util.validation import (
     user_stacklevel,
     whole_number,
 )
-from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.delays import Delay, exponential
-from electionlab.model.network import Link, Machine, Network, plain
-from electionlab.model.timeout_policy import watch_parameters
+from electionlab.delays import Delay
+from electionlab.experiments import nodes_differ
+from electionlab.model.network import Link, Machine, Network
+from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy
+from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy, with_named_policy
+from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Array, Estimate
 
 MONTH_MS = 30 * 24 * 3_600_000
@@ -46,11 +47,9 @@ _EXPLORING_SHARE = 0.4
 _LEARNING_ROUNDS = 4
 #: Below this effective number of elections, the variance of the weights is itself too uncertain.
 _MIN_EFFECTIVE_ELECTIONS = 30
-_STALL_SETTINGS = {
-    "disk": "write_delay_ms",
-    "processing": "processing_ms",
-    "timer": "timer_lateness_ms",
-}
+#: Counting uses at least this many independent runs, whose spread gives its interval.
+_COUNTED_RUNS = 6
+_STALL_SETTINGS = ("write_delay_ms", "processing_ms", "timer_lateness_ms")
 
 
 @explained
@@ -61,11 +60,11 @@ def needless_elections(
     machine: Machine | None = None,
     machines: Mapping[Any, Machine] | None = None,
     options: OptionsByNode | None = None,
-    faults: Iterable[Action] = (),
     leader: Label | None = None,
-    warm_up_ms: float = 0.0,
+    warm_up_ms: float | None = None,
     relative_error: float = 0.05,
     max_trials: int = 100_000,
+    count_events: int | None = None,
     seed: int = 0,
 ) -> Estimate:
     """Estimates the needless elections in a month of 30 days, even if they are too rare to count.
@@ -75,8 +74,10 @@ def needless_elections(
     follow after it has stepped down by itself, as it does with CheckQuorum or a lease. A PreVote
     that fails elects nobody, so it does not count.
 
-    The rate is that of a recently elected leader. If nodes keep their random timeouts for a whole
-    term, as in etcd, then terms with long timeouts last longer and the long-run rate is lower.
+    It counts the elections of a few long runs first. If they are too few, it estimates the rate of
+    a new leader. That is the rate of a month only if all terms are alike. If links or nodes differ,
+    or nodes keep their random timeouts as in etcd, fragile terms end soon and stable ones last.
+    The result is then an upper bound. To add faults such as pauses, sweep `experiments.schedule`.
 
     Args:
         protocol: Any protocol in which a leader that is cut off loses its role or gets a rival.
@@ -84,19 +85,20 @@ def needless_elections(
         machine: The disks, processors and timers, as for `Cluster`.
         machines: The machines of particular nodes, as for `Cluster`.
         options: The options of particular nodes, as for `Cluster`.
-        faults: Actions made with `at_random`, such as pauses, bursts of loss or client writes, but
-            not crashes. Of a fault that is rare and gets repaired, only the mean gap matters. If a
-            fault other than a pause lasts much longer than a timeout, the rate is a lower bound.
-        leader: The node that leads. If links or nodes differ, the default is the mean over all
-            nodes that can lead.
-        warm_up_ms: How long the leader has led before. Set it if timeouts adapt to the network.
+        leader: The node that leads at first. By default the runs take turns.
+        warm_up_ms: How long the leader has led before. A timeout policy that learns needs it.
         relative_error: Stop when the standard error is at most this share of the estimate.
         max_trials: Stop after about this many short simulations. At least 1,000.
+        count_events: About how many events the long runs may simulate together. The default is 10
+            million, or 100,000 with code in Python. With 0, nothing is counted.
         seed: The same seed gives the same result.
 
     Returns:
-        The rate with its 95 % interval. If the trials were too few to trust the interval, or saw no
-        election, the estimate has a ``warning``, and ``high`` is the bound from plain counting.
+        The elections in a month, with a 95 % interval. An upper bound has ``at_most``.
+
+    Warns:
+        UsageWarning: The result is only a bound, too few elections were seen, a rare stall of a
+            machine could cause more of them, or a policy that learns has no warm-up.
 
     Raises:
         ValueError: An argument is invalid, or the protocol does not notice a silent leader.
@@ -107,14 +109,28 @@ def needless_elections(
         >>> 800 < rate.low < rate.high < 1400
         True
     """
-    setup = {"network": network, "machine": machine, "machines": machines, "options": options}
-    warn_if_changed = watch_parameters([own_policy(protocol)])
+    setup: dict[str, Any] = {
+        "network": network,
+        "machine": machine,
+        "machines": machines,
+        "options": options,
+    }
+    Cluster(protocol, **setup, initial_leader=leader, seed=0, record=False)
+    policy = own_policy(protocol)
+    if warm_up_ms is None:
+        warn_if_learning([policy])
+    if count_events is None:
+        in_python = isinstance(protocol, UserProtocol) or (policy and not policy.library)
+        count_events = 10**5 if in_python else 10**7
+    warn_if_changed = watch_parameters([policy])
     found = estimate_rate(
         protocol,
         setup,
-        faults=faults,
-        leader=leader,
-        warm_up_ms=milliseconds("warm_up_ms", warm_up_ms),
+        leaders=_stable_leaders(protocol, setup),
+        first_leader=leader,
+        leaders_differ=nodes_differ(protocol, make_config(**setup, seed=0)),
+        warm_up_ms=0.0 if warm_up_ms is None else milliseconds("warm_up_ms", warm_up_ms),
+        count_events=whole_number("count_events", count_events, 0, 10**11),
         relative_error=real_number("relative_error", relative_error, above=0),
         max_trials=whole_number("max_trials", max_trials, 1000, 10**9),
         seed=whole_number("seed", seed, 0, 2**63 - 1),
@@ -129,9 +145,11 @@ def estimate_rate(
     protocol: Protocol | UserProtocol,
     setup: Mapping[str, Any],
     *,
-    faults: Iterable[Action] = (),
-    leader: Label | None = None,
+    leaders: Sequence[Label],
+    leaders_differ: bool,
+    first_leader: Label | None = None,
     warm_up_ms: float = 0.0,
+    count_events: int,
     relative_error: float,
     max_trials: int,
     seed: int,
@@ -139,12 +157,109 @@ def estimate_rate(
 ) -> Estimate:
     """Does the work of `needless_elections`, but leaves it to the caller to show the warning.
 
-    ``setup`` holds arguments of `Cluster`. A rate below ``negligible`` is not made more precise.
+    ``setup`` holds arguments of `Cluster`, and ``leaders`` one node of each kind that can lead.
+    A rate below ``negligible`` is not made more precise.
     """
-    faults = _check_faults(faults)
-    Cluster(protocol, **setup, actions=faults, initial_leader=leader, seed=0, record=False)
-    leaders = _stable_leaders(protocol, setup) if leader is None else [leader]
-    samplers = [_Sampler(protocol, setup, faults, node, warm_up_ms, seed) for node in leaders]
+    samplers = [_Sampler(protocol, setup, node, warm_up_ms, seed) for node in leaders]
+    # Omega's timeouts grow with every mistake, so its rate falls for as long as it runs.
+    grows = isinstance(protocol, Protocol) and "timeout_increment_ms" in protocol.options
+    unlike = "links or nodes differ" if leaders_differ and len(leaders) > 1 else ""
+    drawn = _timeout_policies(protocol, setup)
+    if "drawn_once" in drawn:
+        count_events = 0  # Each run has a rate of its own, and a few runs miss the worst draws.
+    if grows or drawn & {"drawn_once", "quantised_per_term"}:
+        unlike = "nodes keep their timeouts"
+    may_differ = bool(unlike) or len(leaders) > 1
+
+    starts = [each for each in samplers if each.leader == first_leader] or samplers
+    counted, elections, settled = Estimate(0.0, 0.0, math.inf, 0, 0), 0, False
+    for events in (count_events / 10, count_events) if count_events else ():
+        counted, elections, longest_share = _count(starts, events)
+        # If one term fills much of a run, a month may be filled by terms that are longer still.
+        settled = not grows and (not may_differ or longest_share < 0.4)
+        precise = counted.relative_half_width <= 2 * relative_error
+        if not elections or (precise and not may_differ):
+            break
+    if elections >= _MIN_EFFECTIVE_ELECTIONS:
+        if not settled:
+            return _upper_bound(counted, unlike or "the leaders differ")
+        if precise or may_differ:
+            return counted
+
+    sampled = _sample_rate(samplers, unlike, relative_error, max_trials, negligible)
+    doubt = _rare_stall(setup, samplers[0], max(sampled.value, negligible))
+    if sampled.high < counted.low or counted.high < sampled.low:
+        doubt = doubt or "The trials with forced silences disagree with the counted elections."
+    if elections >= _MIN_EFFECTIVE_ELECTIONS and (doubt or sampled.warning):
+        return counted
+    if doubt:
+        warning = f"{doubt} So only counting (count_events) can give an upper end."
+        value = min(max(sampled.value, counted.value), counted.high)
+        return Estimate(value, 0.0, counted.high, sampled.trials, 0, warning=warning)
+    if sampled.warning and not sampled.censored and counted.high < sampled.high:
+        value = min(max(sampled.value, counted.value), counted.high)
+        return dataclasses.replace(sampled, value=value, high=counted.high)
+    return sampled
+
+
+def _upper_bound(rate: Estimate, reason: str) -> Estimate:
+    """Turns the rate of recently elected leaders into a bound for a month."""
+    warning = (
+        f"The rate is only an upper bound. Because {reason}, some terms are more stable than "
+        "others, and these fill most of a month. A higher count_events may give the rate itself."
+    )
+    return Estimate(rate.high, 0.0, rate.high, rate.trials, 0, at_most=True, warning=warning)
+
+
+def _timeout_policies(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> set[Any]:
+    """Returns the names of the rules by which the nodes draw their timeouts."""
+    shared = protocol.options if isinstance(protocol, Protocol) else {}
+    every = (shared, *(setup.get("options") or {}).values())
+    return {with_named_policy(options).get("timeout_policy") for options in every}
+
+
+def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, float]:
+    """Counts the elections of plain runs that simulate about ``events`` events together.
+
+    Returns the monthly rate, the count, and the largest share of a run that had no election.
+    """
+    runs = list(samplers) * math.ceil(_COUNTED_RUNS / len(samplers))
+    shortest_ms = 20 * runs[0].steps * runs[0].step_ms
+    span_ms = min(max(events / len(runs) / runs[0].events_per_ms, shortest_ms), MONTH_MS)
+    with system.thread_pool(system.usable_threads()) as pool:
+        times = list(pool.map(lambda run: runs[run].count(run, span_ms), range(len(runs))))
+    counts, months = [each.size for each in times], span_ms / MONTH_MS
+    longest_ms = max(np.diff(each, prepend=0, append=span_ms).max() for each in times)
+    # Elections come in bursts, so the runs often vary more than Poisson counts do.
+    ends = np.r_[intervals.of_mean(counts), np.divide(intervals.of_count(sum(counts)), len(runs))]
+    low, high = max(0.0, float(ends.min()) / months), float(ends.max()) / months
+    rate = Estimate(float(np.mean(counts)) / months, low, high, len(runs), 0)
+    return rate, sum(counts), longest_ms / span_ms
+
+
+def _rare_stall(setup: Mapping[str, Any], sampler: _Sampler, rate: float) -> str | None:
+    """Names a stall that the trials hardly see, and that may occur more often than ``rate``."""
+    for machine in (setup.get("machine"), *(setup.get("machines") or {}).values()):
+        for name in _STALL_SETTINGS:
+            if isinstance(delay := getattr(machine, name, None), Delay):
+                for steps in range(sampler.steps, sampler.steps // 6, -1):
+                    share = delay._share_above(length_ms := steps * sampler.step_ms)
+                    if share < 0.01 and share * sampler.events_per_ms * MONTH_MS > rate:
+                        return (
+                            f"A rare stall may cause more elections than were found: {name} "
+                            f"exceeds {length_ms:.0f} ms with a probability of {share:.1g}."
+                        )
+    return None
+
+
+def _sample_rate(
+    samplers: Sequence[_Sampler],
+    unlike: str,
+    relative_error: float,
+    max_trials: int,
+    negligible: float,
+) -> Estimate:
+    """Estimates the rate of a new leader. If terms are ``unlike``, it bounds that of the worst."""
     # Each round adapts the silences to the elections seen so far. The weights are unbiased
     # in every round, so the later rounds can be pooled.
     budget = max_trials // len(samplers)
@@ -158,8 +273,9 @@ def estimate_rate(
     rounds: list[Array] = []
     while True:
         size = max(100, min(2 * size, budget - samplers[0].trials, 50_000))
-        rounds.append(np.mean([sampler.sample(size) for sampler in samplers], axis=0))
-        rates = np.concatenate(rounds)
+        rounds.append(np.array([sampler.sample(size) for sampler in samplers]))
+        by_leader = np.hstack(rounds)
+        rates = by_leader.mean(axis=0)
         value = float(rates.mean())
         scaled = rates / value if value else rates
         error = float(scaled.std(ddof=1)) / math.sqrt(rates.size)
@@ -172,52 +288,20 @@ def estimate_rate(
     if leaderless := sum(sampler.leaderless for sampler in samplers):
         warning = f"{leaderless:,} of {trials:,} trials had no leader to lose; raise warm_up_ms."
         return Estimate(value, value / spread, math.inf, trials, leaderless, warning=warning)
-    span_ms = 2 * min(sampler.steps * sampler.step_ms for sampler in samplers)
-    if long := [fault for fault in faults if _outlasts_its_end(fault, span_ms)]:
-        warning = (
-            f"The rate is only a lower bound, because {long[0]!r} can last longer than the "
-            f"{span_ms:.0f} ms that a trial follows it. To count its later elections too, sweep "
-            "el.experiments.schedule with that fault."
-        )
-        low = value / spread if enough else 0.0
-        return Estimate(value, low, math.inf, trials, 0, at_least=True, warning=warning)
+    means, errors = by_leader.mean(axis=1), by_leader.std(axis=1, ddof=1) / math.sqrt(rates.size)
+    if enough and (unlike or (means - 3 * errors).max() > (means + 3 * errors).min()):
+        worst = Estimate(value, 0.0, float((means + 1.96 * errors).max()), trials, 0)
+        return _upper_bound(worst, unlike or "the leaders differ")
     if enough:
         return Estimate(value, value / spread, value * spread, trials, 0)
     # No weight can exceed that of an election in a trial without silences. So treat all elections
     # as a Poisson count with that weight, and use a simple upper limit for the count.
-    heaviest = max(sampler.heaviest for sampler in samplers) / (rates.size * len(samplers))
+    heaviest = max(sampler.heaviest for sampler in samplers) / rates.size
+    value = float(means.max())
     high = value + heaviest * (3.7 + 2 * math.sqrt(value / heaviest))
     seen = "Too few needless elections were" if value else "No needless election was"
-    warning = (
-        f"{seen} seen in {trials:,} trials with forced silences, so all that is certain is a rate "
-        f"below {high:.3g} a month."
-    )
+    warning = f"{seen} seen in {trials:,} trials with forced silences, so trust only the upper end."
     return Estimate(value, 0.0, high, trials, 0, warning=warning)
-
-
-def _check_faults(faults: Any) -> list[Action]:
-    """Returns the faults as a list, if they all recur forever and none is a crash."""
-    many = isinstance(faults, Iterable) and not isinstance(faults, (Mapping, str))
-    listed = list(faults) if many else [faults]
-    for fault in listed:
-        plan = fault.get("plan") if isinstance(fault, Mapping) else None
-        if not plan or plan["do"]["action"] == "crash" or {"from_ms", "until_ms"} & set(plan):
-            raise ValueError(
-                f"faults={fault!r}: must be made with at_random, without from_ms and until_ms, and "
-                "must not be a crash"
-            )
-    return listed
-
-
-def _outlasts_its_end(fault: Action, span_ms: float) -> bool:
-    """Returns whether a fault can still cause elections when it has lasted for ``span_ms``."""
-    plan = fault["plan"]
-    # A paused node does nothing, so a long pause has the same effect as a short one.
-    if plan["do"]["action"] == "pause" or (given := plan.get("repair_after_ms")) is False:
-        return False
-    default = exponential(1000)
-    lasting = Delay(_core.check_distribution(plain(default if given is None else given), "repair"))
-    return float(np.quantile(lasting.sample_ms(10_000), 0.99)) > span_ms
 
 
 def _effective_size(weights: Array) -> float:
@@ -227,9 +311,13 @@ def _effective_size(weights: Array) -> float:
 
 def _stable_leaders(protocol: Protocol | UserProtocol, setup: Mapping[str, Any]) -> list[Label]:
     """Returns the nodes that stay leader on a perfect network, or one of them if all are alike."""
-    network = setup.get("network")
+    # The user's code and Multi-Paxos may choose a timeout by the node's rank.
     differ = (
-        (network and network.to_config()["links"]) or setup.get("machines") or setup.get("options")
+        not isinstance(protocol, Protocol)
+        or protocol.library
+        or own_policy(protocol)
+        or protocol.options.get("patience", "random") != "random"
+        or nodes_differ(protocol, make_config(**setup, seed=0))
     )
     found: dict[Label, None] = {}
     for node in protocol.labels:
@@ -325,7 +413,6 @@ class _Sampler:
         self,
         protocol: Protocol | UserProtocol,
         setup: Mapping[str, Any],
-        faults: Sequence[Action],
         leader: Label,
         warm_up_ms: float,
         seed: int,
@@ -333,12 +420,11 @@ class _Sampler:
         self.protocol, self.leader = protocol, leader
         self.warm_up_ms: float = warm_up_ms
         self.trials = self.leaderless = 0
-        self._first_trial = 10**10 * protocol.labels.index(
-            leader
-        )  # so that leaders share no trials
+        # No two leaders share a trial, and the counted runs have the lowest numbers.
+        self._first_trial = 10**10 * (protocol.labels.index(leader) + 1)
         self.sources: list[dict[str, Any]] = []
         self.groups: list[_SilenceGroup] = []
-        cluster, lost_ms, replaced_ms = self._isolate_leader(setup, warm_up_ms, seed)
+        cluster, lost_ms = self._isolate_leader(setup, warm_up_ms, seed)
         others = [node for node in cluster.labels if node != leader]
         if cluster.quorum_kind == "service":
             others = others[protocol.nodes - 1 :]  # The leader depends only on the services.
@@ -354,22 +440,13 @@ class _Sampler:
         # An election counts if it comes within this many steps before or after the silences end.
         self.before: int = self.steps // 2
         self.after: int = self.before
-        machines = [setup.get("machine") or Machine(), *(setup.get("machines") or {}).values()]
-        stalls = [
-            kind
-            for kind, name in _STALL_SETTINGS.items()
-            if any(isinstance(getattr(each, name), (Delay, tuple, list)) for each in machines)
-        ]
-        if faults or stalls:
-            # A stalled leader cannot step down, so we must wait until it is replaced.
-            late = math.ceil(replaced_ms / self.step_ms) - self.before
-            self.after = min(max(self.after, late), 200)
-        load = [fault for fault in faults if not self._add_fault(fault)]
-        self.config = make_config(**setup, initial_leader=leader, actions=load, seed=seed)
+        calm = Cluster(protocol, **setup, initial_leader=leader, seed=seed, record=False)
+        calm.run_for(10 * lost_ms)
+        self.events_per_ms: float = calm.event_count / calm.now
+        self.config = make_config(**setup, initial_leader=leader, seed=seed)
         if not isinstance(protocol.nodes_as_given, int):
             self.config["labels"] = protocol.nodes_as_given
         self._add_links(others)
-        self._add_stalls(stalls, others)
         total = sum(group.counts.sum() for group in self.groups)
         for group in self.groups:
             group.counts *= 0.85 / total  # The other trials force nothing.
@@ -386,13 +463,12 @@ class _Sampler:
 
     def _isolate_leader(
         self, setup: Mapping[str, Any], warm_up_ms: float, seed: int
-    ) -> tuple[Cluster, float, float]:
+    ) -> tuple[Cluster, float]:
         """Cuts the leader off a few times, to find the time scale of the protocol.
 
-        Returns a cluster, a typical time until the leader stepped down or got a rival, and a
-        typical time until it got a rival.
+        Returns a cluster, and a typical time until the leader stepped down or got a rival.
         """
-        lost, replaced, wait_ms = [], [0.0], 0.0
+        lost, wait_ms = [], 0.0
         for attempt in range(8):
             cluster = Cluster(
                 self.protocol,
@@ -407,24 +483,20 @@ class _Sampler:
             old, start, elected = cluster.leader, cluster.now, cluster.metrics["leaderships"]
             cluster.set_link(Link(loss_probability=0))  # Failed elections would distort the time.
             cluster.isolate("leader")
-            span, lost_after, limit = 0.1, None, 1e7
-            while span < limit and cluster.metrics["leaderships"] == elected:
+            span = 0.1
+            while span < 1e7 and (cluster.leader, cluster.metrics["leaderships"]) == (old, elected):
                 span *= 1.1
                 cluster.run(start + span)
-                if lost_after is None and cluster.leader != old:
-                    lost_after, limit = span, 8 * span
-            if span < limit:
-                replaced.append(span)
-            elif lost_after is None:
+            if span >= 1e7:
                 break
-            lost.append(lost_after or span)
+            lost.append(span)
             wait_ms = 0.37 * (attempt + 1) * lost[0]
         if not lost:
             raise ValueError(
                 f"protocol={self.protocol!r}: must have a leader that steps down or gets a rival "
                 "when it is cut off, as protocols with heartbeats or leases do"
             )
-        return cluster, float(np.quantile(lost, 0.7)), float(np.quantile(replaced, 0.7))
+        return cluster, float(np.quantile(lost, 0.7))
 
     def _add_sources(self, *sources: dict[str, Any]) -> list[int]:
         """Adds sources of delay, and returns their indices."""
@@ -458,30 +530,21 @@ class _Sampler:
         self.groups.append(_SilenceGroup(pairs, patterns))
         self.groups[-1].counts[0] += 1.5  # Very short timeouts rarely come together.
 
-    def _add_stalls(self, kinds: Sequence[str], others: Sequence[Label]) -> None:
-        patterns = [
-            [_silence(n, share=share, once=True)]
-            for n in range(1, self.steps + 1)
-            for share in (0.7, 0.15)
-        ]
-        for kind in kinds:
-            for nodes in ([self.leader], others):
-                units = [self._add_sources({"kind": kind, "from": node}) for node in nodes]
-                self.groups.append(_SilenceGroup(units, patterns))
+    def _simulate(self, request: dict[str, Any]) -> Any:
+        protocol = self.protocol
+        name, options = (
+            (protocol.engine_name, protocol.options)
+            if isinstance(protocol, Protocol)
+            else (protocol, protocol._engine_options())
+        )
+        return _core.sample_silences(name, protocol.nodes, options, self.config, request)
 
-    def _add_fault(self, fault: Action) -> bool:
-        """Makes a fault a source of silences, unless the engine should simply run it."""
-        plan = fault["plan"]
-        if plan.get("repair_after_ms") is False:
-            return False
-        gaps = Delay(_core.check_distribution(plain(plan["interval_ms"]), "every_ms"))
-        if gaps.spec["kind"] == "exponential" and not gaps.spec["min_ms"]:
-            gap_ms = gaps.spec["mean_ms"]
-        elif (gap_ms := float(gaps.sample_ms(100_000).mean())) < self.first_end_ms / 2:
-            return False
-        unit = self._add_sources({"kind": "fault", "action": dict(fault), "gap_ms": gap_ms})
-        self.groups.append(_SilenceGroup([unit], [[_silence(n)] for n in range(1, self.steps + 1)]))
-        return True
+    def count(self, run: int, span_ms: float) -> Array:
+        """Returns the times of the elections of one plain run, in ms since the warm-up."""
+        window = {"step_ms": span_ms, "before": 1, "after": 0, "longest": 0}
+        end_ms = [self.first_end_ms + span_ms] * 2
+        *_, times_ms = self._simulate({**window, "first": run, "runs": 1, "end_ms": end_ms})
+        return np.asarray(times_ms) - self.first_end_ms
 
     def sample(self, size: int) -> Array:
         """Runs ``size`` trials and learns from them. Returns each trial's estimate of the rate."""
@@ -505,12 +568,7 @@ class _Sampler:
                 for group in self.groups
             ],
         }
-        protocol, span_ms, weights, choices = self.protocol, self.steps * self.step_ms, [], []
-        name, options = (
-            (protocol.engine_name, protocol.options)
-            if isinstance(protocol, Protocol)
-            else (protocol, protocol._engine_options())
-        )
+        span_ms, weights, choices = self.steps * self.step_ms, [], []
 
         # The silences must fall evenly on all phases of the protocol's periodic timers. We do not
         # know the periods, so the time is the sum of two uniform offsets, which favours no phase.
@@ -521,12 +579,12 @@ class _Sampler:
                 "runs": runs.size,
                 "end_ms": [earliest, earliest + span_ms],
             }
-            return _core.sample_silences(name, protocol.nodes, options, self.config, request | own)
+            return self._simulate(request | own)
 
         first, parts = self._first_trial + self.trials, np.array_split(np.arange(size), 4)
         with system.thread_pool(system.usable_threads()) as pool:
             found = list(pool.map(run, range(4), parts))
-        for runs, (weight, leaderless, chosen) in zip(parts, found, strict=True):
+        for runs, (weight, leaderless, chosen, _) in zip(parts, found, strict=True):
             weights.append(weight)
             choices.append(chosen.reshape(-1, 3).astype(int) + np.array([self.trials, 0, 0]))
             self.trials += runs.size

@@ -21,6 +21,8 @@ from electionlab.debugger.session import Session
 COLD = el.experiments.cold_start(until="elected")
 TICKS = {"tick_ms": 10, "leader_stickiness": True, "stickiness_by_ticks": True}
 
+AT_ONCE = el.experiments.leader_crash(warm_up_ms=0)
+
 
 def timeouts_of(cluster: el.Cluster, node: int, count: int) -> list[float]:
     """The next lengths of a node's election timeout, if it hears from nobody."""
@@ -380,7 +382,7 @@ def test_an_error_in_a_policy_reaches_the_caller_and_undoes_the_event() -> None:
         (0, None)
     ] * 3
     with pytest.raises(ZeroDivisionError):
-        el.sweep(raft, trials=10)
+        el.sweep(raft, experiment=AT_ONCE, trials=10)
 
 
 @pytest.mark.parametrize(
@@ -411,7 +413,9 @@ def test_a_resigning_leader_still_tells_its_successor_when_to_run() -> None:
 
 def swept(**settings: Any) -> Any:
     over = {"timeout_policy": ["redrawn", Fixed(), Fixed((150, 160)), Diary()]}
-    return el.sweep(el.Raft(5), over, trials=50, common_random_numbers=True, **settings)
+    return el.sweep(
+        el.Raft(5), over, experiment=AT_ONCE, trials=50, common_random_numbers=True, **settings
+    )
 
 
 def test_policies_can_be_swept_and_their_trials_opened() -> None:
@@ -457,9 +461,8 @@ def test_a_policy_does_not_silently_remove_the_rule_of_a_preset() -> None:
         el.sweep(raft, over={"timeout_policy": [Fixed(None)]})
     assert raft.replace(timeout_policy="redrawn").replace(timeout_policy=Fixed(None))
     both = {"timeout_policy": ["last_contact", Fixed(None, "last_contact")]}
-    crash = el.experiments.leader_crash()
     without, with_policy = el.sweep(
-        raft, both, experiment=crash, trials=20, common_random_numbers=True
+        raft, both, experiment=AT_ONCE, trials=20, common_random_numbers=True
     )
     assert (without["agreed_ms"] == with_policy["agreed_ms"]).all()
 

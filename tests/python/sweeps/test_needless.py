@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 
 import electionlab as el
-from electionlab.actions import at_random, crash, pause
 from electionlab.sweeps import needless_elections
 from electionlab.sweeps.needless import MONTH_MS
 from tests.python.model.python_protocols import PythonRaft
@@ -58,7 +57,9 @@ def test_raft_has_the_rate_of_the_formula(low: int, high: int, loss: float) -> N
 def test_the_interval_covers_a_rate_far_below_one_a_month() -> None:
     protocol, right = el.Raft(3, election_timeout_ms=(320, 420)), by_formula(3, 320, 420, 0.02)
     rates = [
-        needless_elections(protocol, LOSSY, relative_error=0.1, max_trials=6000, seed=seed)
+        needless_elections(
+            protocol, LOSSY, relative_error=0.1, max_trials=6000, count_events=0, seed=seed
+        )
         for seed in range(60)
     ]
     assert right < 0.01
@@ -74,6 +75,9 @@ def test_the_estimate_agrees_with_counting(name: str) -> None:
     case = METHOD["CASES"][name]
     counted, per_month = METHOD["count"](case)
     rate = METHOD["estimate"](case)
+    if rate.at_most:
+        assert 0.8 * per_month < rate.high < 2 * per_month
+        return
     error = np.hypot(counted**-0.5, rate.relative_half_width / 2)
     assert counted >= 50
     assert abs(np.log(rate.value / per_month)) < 3.5 * error
@@ -106,30 +110,9 @@ def test_without_prevote_or_check_quorum_the_false_elections_are_nearly_all() ->
     assert needless_elections(el.Raft(3), network).value == pytest.approx(counted, rel=0.25)
 
 
-@pytest.mark.slow
-def test_a_pause_once_in_ten_days_is_weighted_by_how_long_it_lasts() -> None:
-    """A pause of a second always deposes Raft's leader, and one of 90 ms never does."""
-    lengths = el.delays.empirical([90] * 9 + [1000] * 2)
-    faults = [at_random(pause("leader"), every_ms=MONTH_MS / 3, repair_after_ms=lengths)]
-    rate = needless_elections(el.Raft(3), faults=faults)
-    assert 0.1 * 3 < rate.low < rate.high < 0.22 * 3
-
-
-@pytest.mark.slow
-def test_advise_and_needless_elections_agree_on_pauses() -> None:
-    lengths = el.delays.lognormal(1000, 0.7)
-    row = el.advise("zookeeper", settings=[{}], pause_ms=lengths, pauses_per_hour=1).rows[0]
-    rate = needless_elections(
-        el.presets["zookeeper"].make(3),
-        el.Network(one_way_delay_ms=0.5),
-        faults=[at_random(pause("leader"), every_ms=3_600_000, repair_after_ms=lengths)],
-    )
-    assert rate.value == pytest.approx(row.needless_per_month.value, rel=0.25)
-
-
 def test_an_election_that_was_never_seen_gives_a_bound_and_a_warning() -> None:
     with pytest.warns(el.types.UsageWarning):
-        rate = needless_elections(el.Raft(3), max_trials=1000)
+        rate = needless_elections(el.Raft(3), max_trials=1000, count_events=0)
     assert rate.value == rate.low == 0
     assert rate.warning
     # The trials simulate less than an hour, so they cannot rule out one election an hour.
@@ -140,7 +123,9 @@ def test_the_seed_decides_the_result_and_labels_do_not() -> None:
     def rate(nodes: Any, seed: int) -> float:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", el.types.UsageWarning)
-            return needless_elections(el.Raft(nodes), LOSSY, max_trials=1000, seed=seed).value
+            return needless_elections(
+                el.Raft(nodes), LOSSY, max_trials=1000, count_events=10**5, seed=seed
+            ).value
 
     assert rate(3, 1) == rate(["a", "b", "c"], 1) != rate(3, 2)
 
@@ -152,8 +137,7 @@ def test_the_seed_decides_the_result_and_labels_do_not() -> None:
         ({"protocol": el.Raft(1)}, "protocol=.*heartbeats"),
         ({"protocol": "raft"}, "protocol='raft'"),
         ({"network": 0.02}, "network=0.02"),
-        ({"faults": [at_random(crash("leader"), every_ms=1000)]}, "faults=.*crash"),
-        ({"faults": [pause("leader")]}, "faults=.*at_random"),
+        ({"count_events": -1}, "count_events=-1"),
         ({"leader": 9}, "leader=9"),
         ({"max_trials": 10}, "max_trials=10"),
         ({"relative_error": 0}, "relative_error=0"),
@@ -164,9 +148,79 @@ def test_bad_input_is_explained(given: Any, message: str) -> None:
         needless_elections(**{"protocol": el.Raft(3), **given})
 
 
-def test_a_fault_that_outlasts_the_trials_gives_a_lower_bound() -> None:
-    fault = at_random(el.actions.isolate("random"), every_ms=100_000, repair_after_ms=5000)
-    with pytest.warns(el.types.UsageWarning, match="lower bound"):
-        rate = needless_elections(el.Raft(3), faults=[fault], max_trials=1000)
-    assert rate.at_least
-    assert rate.low < 32_000 < rate.high  # the rate that counting gives
+def test_frequent_elections_are_counted() -> None:
+    rate = needless_elections(el.Raft(3), el.Network(loss_probability=0.2), count_events=3 * 10**6)
+    assert rate.trials < 10
+    assert rate.value == pytest.approx(by_formula(3, 150, 300, 0.2), rel=0.15)
+
+
+@pytest.mark.parametrize("count_events", [0, 10**6])
+def test_a_leader_that_is_deposed_once_gives_only_a_bound(count_events: int) -> None:
+    """Another node takes over from "a", and then leads for ever."""
+    bad = el.Network(links={("a", "b"): el.Link(loss_probability=0.1)})
+    with pytest.warns(el.types.UsageWarning, match="upper bound"):
+        rate = needless_elections(
+            el.Raft(["a", "b", "c"]),
+            bad,
+            relative_error=0.2,
+            max_trials=12_000,
+            count_events=count_events,
+        )
+    assert rate.at_most
+    assert rate.low == 0
+    assert 1 <= rate.value == rate.high < 1.5 * by_formula(2, 150, 300, 0.1)
+    assert count_events or rate.high > 0.9 * by_formula(2, 150, 300, 0.1)
+
+
+@pytest.mark.slow
+def test_timeouts_that_last_a_term_are_weighted_by_its_length() -> None:
+    """Thirty simulated days had 1,745 elections. A new leader has ten times that rate."""
+    etcd = el.presets["etcd"].from_settings(
+        3, heartbeat_interval_ms=100, election_timeout_ms=500, pre_vote=False
+    )
+    with pytest.warns(el.types.UsageWarning, match="upper bound"):
+        rate = needless_elections(etcd, el.Network(loss_probability=0.2))
+    assert rate.low < 1745 < rate.high < 8000
+
+
+class Ranked(el.TimeoutPolicy):
+    def timeout(self, state: Any, node: Any) -> tuple[int, int]:
+        return 100 + 100 * node.rank, 150 + 100 * node.rank
+
+
+@pytest.mark.slow
+def test_timeouts_by_rank_make_the_terms_unlike() -> None:
+    with pytest.warns(el.types.UsageWarning, match="upper bound"):
+        rate = needless_elections(el.Raft(3, timeout_policy=Ranked()), LOSSY, relative_error=0.2)
+    assert rate.at_most
+
+
+@pytest.mark.parametrize("setting", ["processing_ms", "timer_lateness_ms", "write_delay_ms"])
+def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
+    """One of ten million steps takes 500 ms, and a month has a hundred million."""
+    stalls: Any = {setting: el.delays.pareto(0.15, 2)}
+    raft = el.Raft(3, election_timeout_ms=(320, 420))
+    with pytest.warns(el.types.UsageWarning, match=setting):
+        rate = needless_elections(
+            raft, LOSSY, machine=el.Machine(**stalls), max_trials=2000, count_events=10**5
+        )
+    assert rate.high > 100
+
+
+class Learner(Patient):
+    def observe(self, state: Any, seen: Any) -> None:
+        state["seen"] = seen.clock_ms
+
+
+@pytest.mark.parametrize(
+    "measure", [el.sweep, needless_elections, lambda raft: el.sweeps.tail(raft, 500)]
+)
+def test_a_policy_that_learns_needs_a_warm_up(measure: Any) -> None:
+    # Warnings are errors here, so nothing is simulated.
+    with pytest.raises(el.types.UsageWarning, match="warm_up_ms"):
+        measure(el.Raft(3, timeout_policy=Learner()))
+
+
+def test_a_sweep_of_the_warm_up_may_begin_at_zero() -> None:
+    raft = el.Raft(3, timeout_policy=Learner())
+    assert len(el.sweep(raft, over={"experiment.warm_up_ms": [0, 100]}, trials=2).points) == 2

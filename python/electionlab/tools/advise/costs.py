@@ -168,30 +168,26 @@ class Costs:
     def network_rate(self, *, heavy: bool = False) -> Estimate:
         """Estimates how many times a month packet loss and delays cost the leader its role."""
         # Members with the same round trips to the others have the same rate.
-        alike = collections.defaultdict(list)
+        alike: dict[frozenset[Any], int] = {}
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
-            alike[frozenset(collections.Counter(trips).items())].append(leader)
+            alike.setdefault(frozenset(collections.Counter(trips).items()), leader)
         setup = {
             "network": self.conditions.network(heavy=heavy),
             "machine": Machine(write_delay_ms=self.conditions.fsync.median),
         }
-        total, trials = np.zeros(3), 0
-        for leaders in alike.values():
-            rate = estimate_rate(
-                self.model.protocol,
-                setup,
-                leader=leaders[0],
-                relative_error=0.15,
-                max_trials=max(4000, 3 * self.trials),
-                seed=self.seed,
-                negligible=NEGLIGIBLE / _UNCONVERGED_MARGIN,
-            )
-            high = min(rate.high, _UNCONVERGED_MARGIN * rate.value)
-            total += len(leaders) * np.array([rate.value, rate.low, high])
-            trials += rate.trials
-        value, low, high = (total / len(self.conditions.leaders)).tolist()
-        return Estimate(value, low, high, trials, 0)
+        rate = estimate_rate(
+            self.model.protocol,
+            setup,
+            leaders=list(alike.values()),
+            leaders_differ=len(alike) > 1,
+            count_events=250 * self.trials,
+            relative_error=0.15,
+            max_trials=len(alike) * max(4000, 3 * self.trials),
+            seed=self.seed,
+            negligible=NEGLIGIBLE / _UNCONVERGED_MARGIN,
+        )
+        return dataclasses.replace(rate, high=min(rate.high, _UNCONVERGED_MARGIN * rate.value))
 
     # --- stalls -----------------------------------------------------------------------------------
 

@@ -48,6 +48,8 @@ def _paragraph(text: str, indent: str = "") -> str:
 
 def _format_cell(estimate: Estimate, show: Callable[[float], str]) -> str:
     value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
+    if estimate.at_most and low != high:
+        return f"at most {high}"
     if math.isfinite(estimate.value) and not math.isfinite(estimate.high - estimate.low):
         ends = ("?" if math.isinf(end) else show(end) for end in (estimate.low, estimate.high))
         return f"{value} ({'-'.join(ends)})"

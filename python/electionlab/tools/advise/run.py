@@ -263,7 +263,9 @@ def _needless_changes(costs: Costs | RenewalCosts) -> tuple[Estimate, Estimate, 
         rates["api" if stalls.kind in _OUTAGES else stalls.kind] = costs.of_stalls(stalls)
     parts = [dataclasses.astuple(each.lognormal)[:5] for each in rates.values()]
     value, low, high, trials, censored = map(sum, zip(*parts, strict=True))
-    return messages, Estimate(value, low, high, trials, censored), rates
+    at_most = network.lognormal.at_most and network.lognormal.value > value / 10
+    total = Estimate(high if at_most else value, low, high, trials, censored, at_most=at_most)
+    return messages, total, rates
 
 
 def _estimate_row(
