@@ -1,7 +1,7 @@
 """Parameter sweeps, which repeat an experiment with many settings and summarise the results.
 
 `electionlab.sweep` runs many trials at each point (one combination of parameter values) and returns
-a `Sweep`. `grid`, `zipped` and `latin_hypercube` choose the points, and `Precision` chooses the
+a `Sweep`. `grid` and `zipped` choose the points, and `Precision` chooses the
 number of trials. The module `formulas` has closed-form results to compare with, and
 `electionlab.experiments` says what happens in a trial.
 """

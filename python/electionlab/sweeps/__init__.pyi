@@ -7,7 +7,6 @@ from .needless import needless_elections as needless_elections
 from .result import Sweep as Sweep
 from .run import Precision as Precision
 from .samplers import grid as grid
-from .samplers import latin_hypercube as latin_hypercube
 from .samplers import zipped as zipped
 from .splitting import Tail as Tail
 from .splitting import tail as tail

@@ -1,4 +1,4 @@
-"""Chooses a sweep's parameter combinations as a grid, zipped lists or a Latin hypercube.
+"""Chooses a sweep's parameter combinations as a grid or as zipped lists.
 
 >>> from electionlab.sweeps.samplers import grid, zipped
 >>> grid({"nodes": [3, 5], "network.loss_probability": [0, 0.1]})[1]
@@ -20,8 +20,7 @@ import numpy as np
 
 from electionlab import experiments
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import require
-from electionlab._util.validation import is_real, whole_number
+from electionlab._util.validation import is_real
 from electionlab.model.network import Machine, Network
 from electionlab.protocols.catalog import PROTOCOLS
 
@@ -132,45 +131,6 @@ def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     return [dict(zip(lists, each, strict=True)) for each in zip(*lists.values(), strict=True)]
 
 
-@explained
-def latin_hypercube(
-    ranges: Mapping[str, tuple[float, float]], points: int, *, seed: int = 0
-) -> list[dict[str, Any]]:
-    """Chooses random parameter combinations that cover each parameter's range evenly.
-
-    Each range is split into ``points`` equal cells, and each cell is sampled exactly once.
-
-    Args:
-        ranges: The (min, max) for each parameter name. If both are integers, so are the samples.
-        points: The number of points, at least 1.
-        seed: The random seed. The points also depend on the versions of SciPy and NumPy.
-
-    Raises:
-        ValueError: A range is invalid, or a number is out of range.
-
-    Source: McKay, Beckman and Conover, Technometrics 21(2), 1979; scipy.stats.qmc.
-    """
-    require("scipy")
-    from scipy.stats import qmc
-
-    if not isinstance(ranges, Mapping) or not ranges:
-        raise ValueError(f"ranges={ranges!r}: must be a dict of names and (low, high)")
-    points = whole_number("points", points, 1, MAX_POINTS)
-    rng = np.random.default_rng(whole_number("seed", seed, 0))
-    columns: dict[str, list[Any]] = {}
-    unit = qmc.LatinHypercube(len(ranges), rng=rng).random(points)
-    for place, (name, ends) in zip(unit.T, ranges.items(), strict=True):
-        pair = list(map(_python_number, ends)) if isinstance(ends, (tuple, list)) else []
-        if not _is_pair(pair) or not -math.inf < pair[0] < pair[1] < math.inf:
-            raise ValueError(f"ranges={{{name!r}: {ends!r}}}: must be two numbers, ascending")
-        low, high = pair
-        if isinstance(low, int) and isinstance(high, int):
-            columns[name] = [low + int(u * (high - low + 1)) for u in place]
-        else:
-            columns[name] = [float(low + u * (high - low)) for u in place]
-    return zipped(columns)
-
-
 def points_of(over: Any) -> list[dict[str, Any]]:
     """Converts a sweep's ``over`` argument to a list of dicts that all have the same keys.
 
@@ -197,4 +157,4 @@ def points_of(over: Any) -> list[dict[str, Any]]:
     return [{name: _python_number(each[name]) for name in found[0]} for each in found]
 
 
-__all__: Sequence[str] = ["NamedValue", "grid", "latin_hypercube", "named", "points_of", "zipped"]
+__all__: Sequence[str] = ["NamedValue", "grid", "named", "points_of", "zipped"]

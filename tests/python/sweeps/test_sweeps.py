@@ -179,20 +179,11 @@ def test_fault_plans_of_a_function_are_swept_by_its_parameters() -> None:
         raft({"often": [1]}, faults=crashes)
 
 
-def test_grids_zips_and_latin_hypercubes_give_the_right_points() -> None:
+def test_grids_and_zips_give_the_right_points() -> None:
     over = {"nodes": [3, 5], "network.loss_probability": [0, 0.1]}
     assert len(el.sweeps.grid(over)) == 4
     assert el.sweeps.zipped(over)[1] == {"nodes": 5, "network.loss_probability": 0.1}
-    cube = el.sweeps.latin_hypercube(
-        {"nodes": (3, 7), "network.loss_probability": (0, 0.5)}, 10, seed=2
-    )
-    assert cube == el.sweeps.latin_hypercube(
-        {"nodes": (3, 7), "network.loss_probability": (0, 0.5)}, 10, seed=2
-    )
-    cells = sorted(int(20 * point["network.loss_probability"]) for point in cube)
-    assert cells == list(range(10))  # one point in each tenth of the range
-    assert {point["nodes"] for point in cube} == {3, 4, 5, 6, 7}
-    assert len(raft(cube[:3], trials=2).points) == 3
+    assert len(raft(el.sweeps.grid(over)[:3], trials=2).points) == 3
 
 
 @pytest.mark.parametrize(
