@@ -233,6 +233,7 @@ def watch_parameters(policies: Iterable[TimeoutPolicy | None]) -> Callable[[], N
 def read_timeout(result: Any) -> Any:
     """Converts what `TimeoutPolicy.timeout` has returned to plain data, or raises ValueError."""
     if isinstance(result, Delay):
+        result._check_as_timeout("timeout_policy.timeout()")
         return dict(result.spec)
     plain = result.tolist() if hasattr(result, "tolist") else result
     ends = plain if isinstance(plain, (tuple, list)) and len(plain) == 2 else [plain]

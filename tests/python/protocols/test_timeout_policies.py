@@ -525,3 +525,31 @@ def test_a_policy_is_told_the_number_of_voters(protocol: Any) -> None:
 
     assert el.Cluster(protocol.replace(timeout_policy=Listener()), seed=1).run_until_leader()
     assert told == {3}
+
+
+@pytest.mark.parametrize(
+    "delay",
+    [
+        el.delays.normal(220, 30),
+        el.delays.exponential(200),
+        el.delays.lognormal(200, 0.3),
+        el.delays.pareto(400, 2),
+        el.delays.hyperexponential(200, 900, 0.1),
+        el.delays.empirical([0, 200, 300]),
+        el.delays.percentiles({50: 200, 99: 400}),
+        el.delays.histogram({200: 50, 400: 100}),
+    ],
+)
+def test_a_timeout_without_a_minimum_is_refused_with_a_call_that_works(delay: Any) -> None:
+    uses: list[Any] = [
+        lambda d: el.Raft(3, election_timeout_ms=d),
+        lambda d: el.RaftLog(3, candidate_timeout_ms=[(20, 40), d]),
+        lambda d: el.Cluster(el.Raft(3), options={2: {"candidate_timeout_ms": d}}),
+        lambda d: el.Cluster(el.Raft(3)).set_options(2, election_timeout_ms=d),
+        lambda d: el.sweep(el.Raft(3), {"election_timeout_ms": [d]}, trials=1),
+        lambda d: el.Cluster(el.Raft(3, timeout_policy=Fixed(d))).run_for(1),
+    ]
+    for use in uses:
+        with pytest.raises(ValueError, match=r"timeout.*=.*el\.delays\.") as refusal:
+            use(delay)
+        use(eval(str(refusal.value).partition("write ")[2].partition(" (point")[0]))
