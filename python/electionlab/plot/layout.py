@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Any
 
@@ -13,6 +14,8 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 #: EDGE_IN is the margin at each edge of a figure, and GAP_IN is the gap between two panels. Both
 #: are in inches.
 EDGE_IN, GAP_IN = 0.12, 0.15
+#: The width of one column of a paper, in inches.
+COLUMN_IN = 3.4
 #: The Matplotlib id (gid) that marks a legend which belongs below its axes. `fit` moves such
 #: legends into place.
 BELOW = "legend-below"
@@ -52,6 +55,13 @@ def _box_in_inches(figure: Figure, box: Bbox) -> Bbox:
     return Bbox(box.get_points() / figure.dpi)
 
 
+def is_column(ax: Axes) -> bool:
+    """Whether we made the figure for one column of a paper. Its legend uses the whole width."""
+    return isinstance(ax.figure, TrueTypeFigure) and math.isclose(
+        ax.figure.get_figwidth(), COLUMN_IN
+    )
+
+
 def lower_legend(ax: Axes) -> None:
     """Moves the legend under the x axis labels, if its Matplotlib id is `BELOW`."""
     legend, figure = ax.get_legend(), ax.figure
@@ -59,7 +69,10 @@ def lower_legend(ax: Axes) -> None:
         return
     written = ax.xaxis.get_tightbbox() if ax.axison else None
     down = 0.0 if written is None else (ax.bbox.y0 - written.y0) / figure.dpi
-    offset = ScaledTranslation(0, -max(down, 0.0) - EDGE_IN, figure.dpi_scale_trans)
+    left, gap = 0.0, EDGE_IN
+    if is_column(ax) and (labels := ax.yaxis.get_tightbbox()) is not None:
+        left, gap = (labels.x0 - ax.bbox.x0) / figure.dpi, 0.0
+    offset = ScaledTranslation(left, -max(down, 0.0) - gap, figure.dpi_scale_trans)
     legend.set_bbox_to_anchor((0.0, 0.0), ax.transAxes + offset)
 
 

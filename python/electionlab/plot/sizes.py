@@ -5,44 +5,47 @@ from __future__ import annotations
 import contextvars
 import dataclasses
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 
 from matplotlib.axes import Axes
 
 from electionlab._util.validation import no_such
-from electionlab.plot.layout import TrueTypeFigure, fit
+from electionlab.plot.layout import COLUMN_IN, TrueTypeFigure, fit
 
 P = ParamSpec("P")
 R = TypeVar("R")
 
-Size = Literal["screen", "paper", "slide"]
+Size = Literal["screen", "paper", "slide", "column"]
 
 
 @dataclasses.dataclass(frozen=True)
 class Format:
-    """The dimensions of a figure for one medium: screen, paper or slide.
+    """The dimensions of a figure for one medium, such as a slide.
 
     Attributes:
         width_in: The total width in inches, or None to fit the contents.
         height_share: The height as a fraction of the height on a screen.
         dpi: The resolution of raster images, in pixels per inch.
         columns: The number of columns of a legend below the axes, or 0 for a legend at the right.
+        headings: Whether a chart gets a title and a caption. A paper has captions of its own.
     """
 
     width_in: float | None = None
     height_share: float = 1.0
     dpi: float | None = None
     columns: int = 0
+    headings: bool = True
 
 
 #: The figure formats by name. A "paper" figure spans both columns of a page and has 8-point text. A
 #: "slide" figure is half as wide as a 13.33-inch slide. Scaling it to fill the slide therefore
-#: doubles its text to 16 points.
+#: doubles its text to 16 points. A "column" figure fills one of the two columns of a page.
 FORMATS: dict[str, Format] = {
     "screen": Format(),
-    "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4),
+    "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4, headings=False),
     "slide": Format(width_in=6.67, height_share=0.62, dpi=192.0, columns=4),
+    "column": Format(width_in=COLUMN_IN, height_share=0.52, dpi=300.0, columns=3, headings=False),
 }
 
 #: The name of the format, such as "paper", in which the current figure is being drawn. It is None
@@ -55,8 +58,10 @@ def current() -> Format:
     return FORMATS[_current_size.get() or "screen"]
 
 
-def sized(draw: Callable[P, R]) -> Callable[P, R]:
-    """Decorates a plotting function to apply its ``size`` argument (screen, paper or slide).
+def sized(
+    draw: Callable[P, R], allowed: Sequence[str] = ("screen", "paper", "slide")
+) -> Callable[P, R]:
+    """Decorates a plotting function to apply its ``size`` argument, one of ``allowed``.
 
     If the function creates a figure, the figure is resized so that nothing is cut off. That
     also happens when a later plot is added to such a figure.
@@ -68,8 +73,8 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
     @functools.wraps(draw)
     def wrapped(*args: P.args, **kwargs: P.kwargs) -> R:
         size: Any = kwargs.get("size")
-        if size is not None and (not isinstance(size, str) or size not in FORMATS):
-            raise no_such("size", size, FORMATS)
+        if size is not None and (not isinstance(size, str) or size not in allowed):
+            raise no_such("size", size, allowed)
         if kwargs.get("ax") is not None and size not in (None, "screen"):
             raise ValueError(
                 f"size={size!r}: applies only to a new figure, so with ax it must be left out"
@@ -88,6 +93,11 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
             _current_size.reset(token)
 
     return wrapped
+
+
+def sized_chart(draw: Callable[P, R]) -> Callable[P, R]:
+    """Acts as `sized`, for a plot that also fits into one column of a paper."""
+    return sized(draw, list(FORMATS))
 
 
 def refit(ax: Axes) -> None:

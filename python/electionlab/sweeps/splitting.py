@@ -124,7 +124,7 @@ class Tail(Estimate):
             label: The curve's name in the legend.
             xscale: "linear" or "log". By default it is linear, unless the runs ended far too early.
             title: Replaces the title, which by default sums up the data. "" leaves it out.
-            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+            size: The format of a new figure: "screen" (the default), "paper", "column" or "slide".
         """
         from electionlab.sweeps.plot import plot_tail
 

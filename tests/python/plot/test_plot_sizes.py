@@ -106,7 +106,7 @@ def compared() -> el.studies.Comparison:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "size"), [*itertools.product(ALL, sizes.FORMATS)])
+@pytest.mark.parametrize(("name", "size"), [*itertools.product(ALL, ("screen", "paper", "slide"))])
 def test_everything_drawn_is_inside_the_figure(
     name: str, size: str, cluster: el.Cluster, tmp_path: Path
 ) -> None:
@@ -137,7 +137,9 @@ def test_numbers_in_a_heat_map_do_not_overlap(size: Any) -> None:
         ax.get_figure(root=True).draw_without_rendering()  # type: ignore[union-attr]
         cells = [text for text in ax.texts if text.get_position()[1] in (0, 1)]
         cells = [text for text in cells if text.get_transform().contains_branch(ax.transData)]
-        assert (len(cells) == 2 * columns) or (columns == 40 and not cells)
+        assert (len(cells) == 2 * columns) or (
+            columns > (3 if size == "column" else 13) and not cells
+        )
         boxes = [text.get_window_extent() for text in cells]
         for one, other in itertools.combinations(boxes, 2):
             assert not one.overlaps(other)
@@ -154,7 +156,7 @@ def test_the_default_size_is_screen(name: str, cluster: el.Cluster) -> None:
 
 
 def test_bad_sizes_are_refused_without_side_effects(cluster: el.Cluster) -> None:
-    for bad in ("poster", 7, ("paper",)):
+    for bad in ("poster", "column", 7, ("paper",)):
         with pytest.raises(ValueError, match=r"size=.*screen, paper, slide"):
             cluster.trace.plot(size=bad)
     axes = plt.figure().add_subplot()
@@ -176,3 +178,30 @@ def test_every_plot_supports_every_size() -> None:
     for name, function in found.items():
         assert "size" in inspect.signature(function).parameters, name
         assert hasattr(function, "__wrapped__"), name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["heatmap", "lines", "survival", "ecdf", "tail"])
+def test_a_chart_with_long_labels_fits_one_column(kind: str, tmp_path: Path) -> None:
+    long = "Raft_with_a_name_that_has_no_spaces_and_goes_on_and_on, in version"
+    x = "heartbeat_interval_ms"
+    over: Any = {"protocol": {f"{long} {k}": el.Raft(3 + k) for k in range(6)}, x: [20, 40]}
+    result = el.sweep(over=over, trials=50)
+    measure = "no_connected_leader_ms"
+    if kind == "tail":
+        tail = el.sweeps.tail(el.Raft(3), 600, relative_error=0.5, particles=200)
+        ax = tail.plot(label=long, size="column")
+    else:
+        names = {"heatmap": (x, "protocol"), "lines": ("protocol",)}.get(kind, ())
+        ax = getattr(result, f"plot_{kind}")(*names, measure, size="column")
+    figure: Any = ax.figure
+    drawn = figure.get_tightbbox()
+    assert (drawn.min >= 0).all()
+    assert (drawn.max <= figure.get_size_inches()).all()
+    assert not ax.get_title("left")
+    assert not [text for text in ax.texts if text.get_gid() == "caption"]
+    figure.savefig(tmp_path / "figure.pdf")
+    written = (tmp_path / "figure.pdf").read_bytes()
+    assert b"/MediaBox [ 0 0 244.8 " in written
+    assert b"/FontFile2" in written
+    assert b"/Type3" not in written

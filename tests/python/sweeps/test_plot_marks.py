@@ -20,6 +20,8 @@ from scipy import stats
 
 import electionlab as el
 from electionlab.sweeps import Sweep
+from electionlab.sweeps.plot_text import caption
+from electionlab.sweeps.plot_text import legend as legend_names
 from electionlab.types import UsageWarning
 
 pytestmark = [
@@ -147,7 +149,7 @@ def test_a_point_with_unmeasured_trials_is_marked_and_the_caption_counts_the_oth
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("size", ["screen", "paper", "slide"])
+@pytest.mark.parametrize("size", ["screen", "paper", "slide", "column"])
 @pytest.mark.parametrize(
     "columns",
     [{1: [LATE] * 3, 2: [LATE]}, {1: [5.0]}, {"a$": [0.0] * 3, "_b": [0.0] * 3}],
@@ -162,8 +164,8 @@ def test_every_plot_copes_with_awkward_data(columns: Any, size: Any) -> None:
         result.plot_heatmap("x", "y", "agreed_ms", size=size, colorscale="log"),
     ):
         assert np.isfinite([ax.get_xlim(), ax.get_ylim()]).all()
-        if size == "paper":
-            assert "\n" not in ax.get_title(loc="left")
+        if size in ("paper", "column"):
+            assert not ax.get_title(loc="left")
             assert not marked(ax, "caption")
 
 
@@ -432,3 +434,82 @@ def test_the_title_of_a_curve_names_only_a_clear_minimum(
     result = made({x: median * np.linspace(0.9, 1.1, 1001) for x, median in medians.items()})
     title = result.plot_lines("x", "agreed_ms").get_title("left")
     assert "lowest at 20: 200 ms" in title if named else "lowest" not in title
+
+
+@pytest.mark.parametrize(
+    ("medians", "measure", "best", "expected"),
+    [
+        ([900, 200, LATE], "agreed_ms", "auto", [1]),
+        ([900, 200, LATE], "agreed_ms", "highest", []),
+        ([200, 200, 200], "agreed_ms", "auto", []),
+        ([900, 200, 400], "throughput", "auto", []),
+        ([900, 200, 400], "throughput", "highest", [0]),
+    ],
+)
+def test_the_best_estimate_is_marked(medians: Any, measure: str, best: Any, expected: Any) -> None:
+    result = made(dict(enumerate(map(around, medians))), measure)
+    ax = result.plot_lines("x", measure, best=best, ax=axes())
+    assert [star.get_xdata()[0] for star in marked(ax, "best")] == expected
+    ax = result.plot_heatmap("x", "y", measure, best=best, ax=axes())
+    assert [frame.get_x() + 0.5 for frame in marked(ax, "best")] == expected
+
+
+def test_a_low_lower_bound_is_not_the_best_but_may_be_better() -> None:
+    result = made({0: [LATE] * 50, 1: around(2 * HORIZON), 2: around(3 * HORIZON)})
+    ax = result.plot_heatmap("x", "y", "agreed_ms", ax=axes())
+    assert marked(ax, "best")[0].get_x() == 0.5
+    assert "1 other" in marked(ax, "note")[0].get_text()
+
+
+@pytest.mark.parametrize("worst", [1900, 50_000])
+def test_one_bad_cell_leaves_colours_for_the_good_ones(worst: int) -> None:
+    result = made(dict(enumerate(map(around, [200, 220, 240, 260, worst]))))
+    image: Any = result.plot_heatmap("x", "y", "agreed_ms", ax=axes()).images[0]
+    assert image.norm(220) - image.norm(200) > 0.1
+    assert image.colorbar.extend == "max"
+
+
+def test_a_tail_in_narrow_axes_shows_its_label_and_its_lower_bound() -> None:
+    tail = el.sweeps.tail(el.Raft(3), 1000, relative_error=0.5, particles=200)
+    wide = {ms: dataclasses.replace(one, high=math.inf) for ms, one in tail.curve.items()}
+    figure, ax = plt.subplots(figsize=(3.4, 2.6), layout="constrained")
+    dataclasses.replace(tail, at_least=True, curve=wide).plot(ax=ax)
+    figure.canvas.draw()
+    assert ax.yaxis.label.get_window_extent().y1 <= figure.bbox.y1
+    assert marked(ax, "lower-bound")
+    assert [1000, 1] in marked(ax, "band-0")[0].get_paths()[0].vertices.tolist()
+
+
+def linked(*pairs: Any) -> el.Network:
+    return el.Network(links=dict.fromkeys(pairs, el.Link(one_way_delay_ms=30)))
+
+
+ALL_LINKS = linked(((1, 2, 3), (3, 2, 1)))
+PINGS: Any = {"east": {"east": 2, "west": 60, "unused": 900}, "west": {"unused": 900}}
+
+
+@pytest.mark.parametrize(
+    ("protocol", "network", "expected"),
+    [
+        (el.Raft(3), ALL_LINKS, "delay 30 ms"),
+        (el.Raft(["c", "a", "b"]), linked(("a", "b")), "delay 5-30 ms"),
+        (el.Lease(3), ALL_LINKS, "delay 5-10 ms"),
+        (el.ChangRoberts(3), linked((1, 2), (2, 3), (3, 1)), "delay 30 ms"),
+        (
+            el.Raft(3),
+            el.Network(round_trip_ms=PINGS, regions={1: "east", 2: "east", 3: "west"}),
+            "delay 1-30 ms",
+        ),
+        (el.Raft(3), el.Network(links={(1, 2): el.Link(loss_probability=0.1)}), "0-10 % loss"),
+        (el.Raft(3), el.Network(one_way_delay_ms=el.delays.exponential(3, min_ms=9)), "9 ms + "),
+    ],
+)
+def test_a_caption_describes_the_links_in_use(protocol: Any, network: Any, expected: str) -> None:
+    assert expected in caption(el.sweep(protocol, network=network, trials=2))
+
+
+def test_a_legend_names_no_delay_that_no_link_has() -> None:
+    result = el.sweep(
+        el.Raft(3), {"network": [ALL_LINKS, el.Network(one_way_delay_ms=2)]}, trials=2
+    )
+    assert legend_names(result)[1] == ["one-way delay 30 ms", "one-way delay 2 ms"]

@@ -15,7 +15,7 @@ from matplotlib.lines import Line2D
 
 from electionlab.plot import charts, sizes, style
 from electionlab.plot.sizes import Size
-from electionlab.sweeps.plot_text import delay
+from electionlab.sweeps.plot_text import describe_links, links_between
 
 if TYPE_CHECKING:
     from electionlab.studies.detectors.curve import DetectorCurve
@@ -139,8 +139,9 @@ def _caption(curve: DetectorCurve) -> str:
     n = curve.network
     trials = int(lines["trials"].max())
     seconds = lines["observed_s"].max() / trials
+    links = describe_links(links_between(n.to_config(), [(1, 2), (2, 1)]))
     return (
-        f"heartbeat {curve.heartbeat_interval_ms:g} ms, {delay(n.to_config())}, "
-        f"{100 * (n.loss_probability or 0):.4g} % loss; {trials:,} trials of {seconds:g} s, "
+        f"heartbeat {curve.heartbeat_interval_ms:g} ms, {links[0]}, "
+        f"{links[1] or '0 % loss'}; {trials:,} trials of {seconds:g} s, "
         f"seed {curve.seed}"
     )
