@@ -27,7 +27,6 @@ from electionlab._util.validation import (
     whole_number,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.delays import DELAY_KINDS, Delay
 from electionlab.experiments import ColdStart, Experiment, Partition, default_experiment
 from electionlab.model.network import Machine, Network
 from electionlab.model.timeout_policy import watch_parameters
@@ -37,6 +36,7 @@ from electionlab.sweeps import intervals
 from electionlab.sweeps.chunks import POLL_S
 from electionlab.sweeps.estimates import Estimate
 from electionlab.sweeps.points import Base, Point, make_points
+from electionlab.sweeps.rare_causes import missed_causes
 from electionlab.sweeps.replay import NO_LIMIT, start_trial
 
 if TYPE_CHECKING:
@@ -52,10 +52,6 @@ _MIN_REPETITIONS = 16
 #: The search is given up if no run of this many repetitions has reached the threshold.
 _MAX_EMPTY_REPETITIONS = 64
 _MAX_EXAMPLES = 5
-#: Roughly how many delays of one kind a failover waits for.
-_DELAYS_PER_FAILOVER = 20
-#: If the first runs expect this many very long delays, the repetitions' spread shows their effect.
-_ENOUGH_DELAYS = 3
 
 # One repetition, as ``_core.split_trials`` returns it.
 _Repetition = dict[str, Any]
@@ -66,6 +62,8 @@ class Tail(Estimate):
     """The probability that a failover lasts longer than a threshold, as an `Estimate`.
 
     If no run reached the threshold, ``at_most`` is True and ``value`` is an upper confidence limit.
+    If splitting may have missed a rare cause, ``at_least`` is True, ``warning`` names the cause,
+    and ``high`` allows for it, in ``curve`` too.
     ``trials`` counts the measured trials from which the runs were copied.
 
     Attributes:
@@ -131,7 +129,7 @@ class Tail(Estimate):
         return plot_tail(self, ax=ax, label=label, xscale=xscale, title=title, size=size)
 
     def __repr__(self) -> str:
-        found = f"< {self.high:.2g}" if self.at_most else f"= {self.value:.3g}"
+        found = f"< {self.high:.2g}" if self.at_most else f"{self.sign or '= '}{self.value:.3g}"
         ends = "" if self.at_most else f" [{self.low:.3g}, {self.high:.3g}]"
         return f"P({self.measure} > {self.above_ms:g}) {found}{ends} after {self.experiment}"
 
@@ -155,16 +153,20 @@ def tail(
     threads: int = 0,
     progress: bool | CountCallback | None = None,
 ) -> Tail:
-    """Estimates the probability that a failover lasts longer than ``above_ms``, even near 1e-9.
+    """Estimates how often repeated failed elections make a failover last beyond ``above_ms``.
 
     The method is multilevel splitting. Runs that are still without a leader at one time (a level)
     are copied, and the copies continue with random numbers of their own. A first repetition
     chooses the levels. Independent repetitions then give an unbiased estimate and its interval.
 
-    Splitting finds a long failover that builds up step by step, such as a series of split votes. It
-    can miss one that needs a single event rarer than about ``1 / result.trials``, such as the loss
-    of one message on an almost perfect network. To study that event, make it the experiment. If
-    the event is one delay from a heavy tail, such as that of a disk, the result has a warning.
+    Splitting finds a long failover that builds up step by step, such as a series of split votes,
+    even at a probability of 1e-9. It misses one that needs a single event rarer than about
+    ``1 / result.trials``: a random fault, a lost or held message, TCP's retransmissions, or a delay
+    from a heavy tail. If such an event could matter, a warning names it, the value is only a lower
+    bound (``at_least``), and the interval reaches up to the bound from plain trials. Rare choices
+    of your own protocol or timeout policy are not recognised.
+
+    This function does not report violations of invariants. Use `sweep` to count those.
 
     >>> import electionlab as el
     >>> found = el.sweeps.tail(el.Raft(3), above_ms=1000, relative_error=0.2)
@@ -196,7 +198,7 @@ def tail(
 
     Warns:
         UsageWarning: No run reached the threshold, so the result is only a bound. Or the error is
-            still above ``relative_error``, a single long delay may matter more than all that was
+            still above ``relative_error``, a single rare event may matter more than all that was
             found, or some trials could not be measured.
 
     Raises:
@@ -225,9 +227,11 @@ def tail(
         Base(protocol, ending, network, machine, faults, options, machines), [{}], seed
     )
     warn_if_changed = watch_parameters([own_policy(protocol)])
+    work = point.work
+    assert work is not None
     with (
         count_progress(progress, "repetition") as on_progress,
-        _splitter(point, particles, threads) as run,
+        _splitter(point, work.config, particles, threads) as run,
     ):
         (pilot,) = run([above_ms], range(1), lambda _: on_progress(0, _MIN_REPETITIONS))
         done: list[_Repetition] = []
@@ -246,13 +250,19 @@ def tail(
         for k, level_ms in enumerate(pilot["levels_ms"])
     }
     error = _relative_error(shares[:, -1])
-    *_, found = curve.values()
-    last = dataclasses.asdict(found)
-    last["warning"] = _reliability_warning(curve, done, error, relative_error)
-    if missed := _missed_delay(point.definition["config"], found, above_ms):
-        # Each first run is also a plain trial, and these limit what the copies cannot find.
-        last["high"] = min(last["high"] + intervals.unseen_share(last["trials"]), 1.0)
-        last["warning"] = "; ".join(filter(None, (missed, last["warning"])))
+
+    def estimate_with(config: Mapping[str, Any]) -> float:
+        with _splitter(point, config, particles, threads) as run:
+            again = run(pilot["levels_ms"], range(1, len(done) + 1), lambda _: None)
+        return float(_shares_by_level(again, particles)[:, -1].mean())
+
+    # With one level, all runs are plain trials, whose interval allows for every cause.
+    is_split = len(curve) > 1 and shares[:, -1].any()
+    missed = missed_causes(work, curve, estimate_with) if is_split else []
+    if missed:
+        curve = {level_ms: _as_lower_bound(one) for level_ms, one in curve.items()}
+    last = dataclasses.asdict(curve[max(curve)])
+    last["warning"] = _reliability_warning(curve, done, error, relative_error, missed)
     if last["warning"]:
         warn_direct_caller(last["warning"])
     lineages = [(r["example_trial"], r["example_seeds"]) for r in done if r["survivors"][-1]]
@@ -300,12 +310,12 @@ def _check_experiment(protocol: Protocol | UserProtocol, given: Experiment | Non
 
 @contextmanager
 def _splitter(
-    point: Point, particles: int, threads: int
+    point: Point, config: Mapping[str, Any], particles: int, threads: int
 ) -> Iterator[Callable[[list[float], range, Callable[[int], object]], list[_Repetition]]]:
     """Yields a function that runs repetitions by their numbers. Number 0 chooses the levels."""
     work, stop = point.work, _core.StopFlag()
     assert work is not None
-    config = {**work.config, "seed": point.seed}
+    config = {**config, "seed": point.seed}
 
     def repeat(levels_ms: list[float], number: int) -> _Repetition:
         found: _Repetition = _core.split_trials(
@@ -394,34 +404,19 @@ def _estimate_level(shares: Any, particles: int, *, is_plain: bool) -> Estimate:
     return Estimate(value, low * value, min(high * value, 1.0), trials, 0)
 
 
-def _delay_distributions(setting: Any) -> Iterator[Delay]:
-    """Yields the distributions in a cluster's configuration, except the gaps between faults."""
-    if isinstance(setting, list):
-        for item in setting:
-            yield from _delay_distributions(item)
-    elif isinstance(setting, dict) and setting.get("kind") in DELAY_KINDS:
-        yield Delay(setting)
-    elif isinstance(setting, dict):
-        yield from _delay_distributions(
-            [item for name, item in setting.items() if name != "interval_ms"]
-        )
-
-
-def _missed_delay(config: Mapping[str, Any], found: Estimate, above_ms: float) -> str | None:
-    """Warns if one very long delay may cause more long failovers than splitting has found."""
-    for delay in () if found.at_most else _delay_distributions(config):
-        share = delay._share_above(above_ms)
-        if found.value < _DELAYS_PER_FAILOVER * share and share * found.trials < _ENOUGH_DELAYS:
-            return (
-                f"a single delay of {delay!r} exceeds {above_ms:g} ms with a probability of "
-                f"{share:.1g}, and splitting cannot find so rare an event. The value may be far "
-                "too low, so the interval ends at the bound from plain trials"
-            )
-    return None
+def _as_lower_bound(found: Estimate) -> Estimate:
+    """Widens an estimate by what the copies may have missed."""
+    # Each first run is also a plain trial, and these limit every cause that none of them met.
+    high = min(found.high + intervals.unseen_share(found.trials), 1.0)
+    return dataclasses.replace(found, high=high, at_least=True)
 
 
 def _reliability_warning(
-    curve: Mapping[float, Estimate], done: Sequence[_Repetition], error: float, goal: float
+    curve: Mapping[float, Estimate],
+    done: Sequence[_Repetition],
+    error: float,
+    goal: float,
+    missed: Sequence[str],
 ) -> str | None:
     found = []
     *_, (above_ms, last) = curve.items()
@@ -432,6 +427,12 @@ def _reliability_warning(
             found[0] += (
                 f" (the runs reached {ms:g} ms, with a probability of about {one.value:.0e})"
             )
+    elif missed:
+        found.append(
+            "the value is only a lower bound, because splitting misses rare single events that may "
+            f"cause more long failovers: {' or '.join(missed)}. The interval ends at the bound "
+            "from plain trials, and the guide for research shows how to estimate such a cause"
+        )
     elif error > goal:
         found.append(
             f"the standard error is still {error:.0%} after {len(done)} repetitions, and the "

@@ -55,7 +55,9 @@ def agrees_with_plain_trials(protocol: Any, share: float, trials: int, **setting
 
 
 @pytest.mark.slow
-# Garcia-Molina assumes no loss, so some of its trials break an invariant or never agree.
+# Garcia-Molina assumes no loss. If Halt is lost, the winner takes that node for dead, and the node
+# keeps following the crashed coordinator. Other losses leave two coordinators. Both states last
+# forever, because the periodic check asks only whether a node is Normal, and not whom it follows.
 @pytest.mark.filterwarnings("ignore:.*to lose", "ignore:.*violated one_coordinator")
 @pytest.mark.filterwarnings("ignore:.*unfinished, so the interval is open")
 @pytest.mark.parametrize("name", [n for n, kind in PROTOCOLS.items() if kind.about["fails_over"]])
@@ -172,13 +174,57 @@ def test_a_bad_argument_is_named(name: str, value: Any) -> None:
         el.sweeps.tail(**{"protocol": el.Raft(3), "above_ms": 500, name: value})
 
 
-@pytest.mark.slow
-def test_a_heavy_tail_that_splitting_misses_is_reported() -> None:
-    # One slow write stalls 3e-6 of all failovers for 2 s, whereas split votes cause only 1e-8.
-    disk = el.Machine(write_delay_ms=el.delays.pareto(0.5, 1.7))
-    with pytest.warns(el.types.UsageWarning, match="a single delay of pareto"):
-        found = el.sweeps.tail(el.Raft(3), 2000, machine=disk, particles=200, relative_error=0.5)
-    assert found.value < 1e-7 < 3e-6 < found.high
+def once_a_day(action: Any, lasting_ms: float) -> dict[str, Any]:
+    repair = (lasting_ms, lasting_ms)
+    return {"faults": [el.actions.at_random(action, every_ms=86_400_000, repair_after_ms=repair)]}
+
+
+HELD: dict[str, Any] = {"reorder_probability": 1e-6, "reorder_delay_ms": 5000}
+SLOW = el.delays.pareto(0.5, 1.7)
+TCP = {("b", "c"): el.Link(retransmission_timeout_ms=300)}
+
+
+@pytest.mark.parametrize(
+    ("cause", "setting"),
+    [
+        ("pause", once_a_day(el.actions.pause("random"), 5000)),
+        ("pause", once_a_day(el.actions.pause("random"), 1600)),
+        ("set_link", once_a_day(el.actions.set_link(el.Link(loss_probability=1)), 5000)),
+        ("reorder_probability", {"network": el.Network(**HELD, fifo=True)}),
+        ("TCP", {"network": el.Network(loss_probability=0.003, links=TCP)}),
+        ("write_delay_ms", {"machine": el.Machine(write_delay_ms=SLOW)}),
+        ("processing_ms", {"machines": {"b": el.Machine(processing_ms=SLOW)}}),
+        ("write_delay_ms", {"faults": [el.actions.at(10, el.actions.set_disk("b", SLOW))]}),
+    ],
+)
+def test_a_rare_cause_is_named_and_makes_the_curve_a_lower_bound(cause: str, setting: Any) -> None:
+    with pytest.warns(el.types.UsageWarning, match=cause):
+        found = el.sweeps.tail(el.Raft(["a", "b", "c"]), 2000, **setting, **QUICK)
+    # Plain trials give about 3e-6 for the long pause, the held message and the slow disks.
+    assert all(one.at_least and one.high > 6e-6 for one in (found, *found.curve.values()))
+    assert found.curve[2000].high == found.high
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        once_a_day(el.actions.pause("random"), 20),
+        {"network": el.Network(**HELD)},
+        {"network": el.Network(loss_probability=1e-5)},
+        {"network": el.Network(loss_probability=1e-6, retransmission_timeout_ms=200)},
+        {"machine": el.Machine(write_delay_ms=el.delays.exponential(2))},
+    ],
+)
+def test_a_rare_event_that_costs_little_gives_no_warning(setting: Any) -> None:
+    assert not el.sweeps.tail(el.Raft(3), 1500, **setting, **QUICK).at_least
+
+
+def test_a_rare_loss_is_named_if_the_protocol_does_not_recover_from_it() -> None:
+    network = el.Network(loss_probability=1e-5)
+    late = el.Machine(timer_lateness_ms=(0, 5))
+    with pytest.warns(el.types.UsageWarning, match="loss_probability"):
+        found = el.sweeps.tail(el.GarciaMolina(3), 400, network=network, machine=late, **QUICK)
+    assert found.at_least
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,137 @@
+"""Finds the causes of a long failover that are too rare for splitting to see."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from electionlab.actions import Action
+from electionlab.delays import Delay
+from electionlab.sweeps.estimates import Estimate
+from electionlab.sweeps.points import Work
+
+#: Roughly how many messages, writes or steps a failover waits for.
+_CHANCES_PER_FAILOVER = 20
+#: If the first runs expect an event this often, the repetitions' spread shows its effect.
+_ENOUGH_EVENTS = 5
+_DELAYS = ("one_way_delay_ms", "write_delay_ms", "processing_ms", "timer_lateness_ms", "start_ms")
+
+
+class _Cause(NamedTuple):
+    name: str
+    #: Gives the probability that the cause delays a failover by more than a time in ms.
+    chance: Callable[[float], float]
+    #: Whether it affects only one message, so that it costs at most as much as losing that message.
+    is_like_loss: bool = False
+
+
+def missed_causes(
+    work: Work, curve: Mapping[float, Estimate], estimate: Callable[[dict[str, Any]], float]
+) -> list[str]:
+    """Names the rare events that may cause more long failovers than splitting has found.
+
+    ``estimate`` repeats the splitting with another configuration, and returns its probability.
+    """
+    *_, (above_ms, found) = curve.items()
+    rare = _ENOUGH_EVENTS / found.trials
+    shares = {0.0: 1.0} | {ms: one.value for ms, one in curve.items()}
+    names, per_loss = [], None
+    for cause in _causes(work, min(curve), above_ms):
+        # A failover that would end at a level needs only the remaining time from the cause.
+        chances = [
+            chance
+            for ms, share in shares.items()
+            if (chance := cause.chance(above_ms - ms)) < rare
+            and _CHANCES_PER_FAILOVER * chance * share > found.value
+        ]
+        if chances and cause.is_like_loss:
+            # Only the protocol knows what a lost message costs, so losses are made common enough
+            # to measure it.
+            if per_loss is None:
+                per_loss = (estimate(_lossier(work.config, 2 * rare)) - found.value) / (2 * rare)
+            chances = [chance for chance in chances if chance * per_loss > found.value / 2]
+        if chances:
+            names.append(cause.name)
+    return list(dict.fromkeys(names))
+
+
+def _causes(work: Work, typical_ms: float, above_ms: float) -> Iterator[_Cause]:
+    """Yields the random events of a model, except timeouts, which each copy draws again."""
+
+    def given(name: str) -> list[Any]:
+        # Links inherit settings and actions change them, so any two values may meet on one link.
+        return list({repr(v): v for v in _values([work.config, work.experiment], name)}.values())
+
+    resends = given("retransmission_timeout_ms")
+    unordered = not (resends or given("fifo"))
+    for name in _DELAYS:
+        for delay in given(name):
+            if isinstance(delay, dict):
+                yield _Cause(
+                    f"a single delay of {Delay(delay)!r} in {name}",
+                    partial(_chance_above, 1, delay),
+                    unordered and name == "one_way_delay_ms",
+                )
+    for held in given("reorder_probability"):
+        for delay in given("reorder_delay_ms"):
+            name = f"a held message (reorder_probability={held:g})"
+            yield _Cause(name, partial(_chance_above, held, delay), unordered)
+    for loss in given("loss_probability"):
+        name = f"a lost message (loss_probability={loss:g})"
+        yield _Cause(name, partial(_chance_above, loss, math.inf), True)
+        for timeout_ms in resends:
+            name = f"TCP's retransmissions (loss_probability={loss:g})"
+            yield _Cause(name, partial(_chance_of_resends, loss, timeout_ms))
+    end_ms = above_ms + max((np.max(m["at_ms"]) for m in work.experiment["moments"]), default=0)
+    for plan in given("plan"):
+        name = f"the fault {Action(action='at_random', plan=plan)!r}"
+        begins = 1 - _chance_above(1, plan["interval_ms"], end_ms - plan.get("from_ms", 0))
+        hits = begins * typical_ms / end_ms
+        ends = [*_values(plan, "resume_after_ms"), *_values(plan, "restart_after_ms")]
+        lasting = plan.get("repair_after_ms") or max(ends, default=math.inf)
+        # A larger cluster stalls only if several faults coincide.
+        for count in range(1, max(1, (work.nodes - 1) // 2) + 1):
+            # After the repair, the election may have to start again.
+            yield _Cause(name, partial(_chance_above, hits**count, lasting, extra_ms=typical_ms))
+
+
+def _values(setting: Any, name: str) -> Iterator[Any]:
+    """Yields the values of all entries called ``name``, at any depth, unless they are zero."""
+    if isinstance(setting, dict):
+        if setting.get(name):
+            yield setting[name]
+        setting = list(setting.values())
+    if isinstance(setting, list):
+        for item in setting:
+            yield from _values(item, name)
+
+
+def _chance_above(chance: float, delay: Any, ms: float, extra_ms: float = 0) -> float:
+    """Returns the probability that an event happens, and that its delay exceeds ``ms``."""
+    ms -= extra_ms
+    if isinstance(delay, dict):
+        return chance * Delay(delay)._share_above(ms)
+    low, high = np.min(delay), np.max(delay)
+    return chance * float(ms < high if low == high else np.interp(ms, [low, high], [1, 0]))
+
+
+def _chance_of_resends(loss: float, timeout_ms: float, ms: float) -> float:
+    """Returns the probability that TCP, which doubles its timeout, delays a message by ``ms``."""
+    return loss ** math.ceil(math.log2(1 + ms / timeout_ms))
+
+
+def _lossier(config: Mapping[str, Any], extra: float) -> dict[str, Any]:
+    """Returns a copy of a configuration in which each link loses ``extra`` more of its messages."""
+
+    def raised(setting: Any, name: str = "") -> Any:
+        if isinstance(setting, dict):
+            return {key: raised(item, key) for key, item in setting.items()}
+        if isinstance(setting, list):
+            return [raised(item) for item in setting]
+        return min(setting + extra, 1.0) if name == "loss_probability" else setting
+
+    return dict(raised({**config, "network": {"loss_probability": 0, **config["network"]}}))
