@@ -52,6 +52,8 @@ _MIN_REPETITIONS = 16
 #: The search is given up if no run of this many repetitions has reached the threshold.
 _MAX_EMPTY_REPETITIONS = 64
 _MAX_EXAMPLES = 5
+#: With a larger relative error, a few repetitions decide the value, so their spread proves little.
+_MAX_TRUSTED_ERROR = 0.25
 
 # One repetition, as ``_core.split_trials`` returns it.
 _Repetition = dict[str, Any]
@@ -259,8 +261,8 @@ def tail(
     # With one level, all runs are plain trials, whose interval allows for every cause.
     is_split = len(curve) > 1 and shares[:, -1].any()
     missed = missed_causes(work, curve, estimate_with) if is_split else []
-    if missed:
-        curve = {level_ms: _as_lower_bound(one) for level_ms, one in curve.items()}
+    if missed or (is_split and error > max(relative_error, _MAX_TRUSTED_ERROR)):
+        curve = {level_ms: _widened(one, at_least=bool(missed)) for level_ms, one in curve.items()}
     last = dataclasses.asdict(curve[max(curve)])
     last["warning"] = _reliability_warning(curve, done, error, relative_error, missed)
     if last["warning"]:
@@ -404,11 +406,11 @@ def _estimate_level(shares: Any, particles: int, *, is_plain: bool) -> Estimate:
     return Estimate(value, low * value, min(high * value, 1.0), trials, 0)
 
 
-def _as_lower_bound(found: Estimate) -> Estimate:
+def _widened(found: Estimate, *, at_least: bool) -> Estimate:
     """Widens an estimate by what the copies may have missed."""
     # Each first run is also a plain trial, and these limit every cause that none of them met.
     high = min(found.high + intervals.unseen_share(found.trials), 1.0)
-    return dataclasses.replace(found, high=high, at_least=True)
+    return dataclasses.replace(found, high=high, at_least=at_least)
 
 
 def _reliability_warning(
@@ -435,8 +437,8 @@ def _reliability_warning(
         )
     elif error > goal:
         found.append(
-            f"the standard error is still {error:.0%} after {len(done)} repetitions, and the "
-            "interval may be too narrow; raise particles= or max_repetitions="
+            f"the standard error is still {error:.0%} after {len(done)} repetitions, so the "
+            "value is unreliable; raise particles= or max_repetitions="
         )
     trials, measured = (sum(r[name] for r in done) for name in ("trials", "measured"))
     if measured < trials:

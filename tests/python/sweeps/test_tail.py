@@ -136,6 +136,13 @@ def test_a_missed_precision_is_reported() -> None:
     assert found.relative_error > 0.05
 
 
+def test_an_estimate_that_rests_on_few_repetitions_reaches_up_to_the_plain_bound() -> None:
+    raft = el.Raft(3, timeout_policy="drawn_once")
+    with pytest.warns(el.types.UsageWarning, match="max_repetitions"):
+        found = el.sweeps.tail(raft, 20_000, particles=100, max_repetitions=16)
+    assert found.high > found.value + 3.6 / found.trials
+
+
 def test_trials_without_a_leader_to_lose_are_counted_or_refused() -> None:
     early = el.experiments.leader_crash(leader=None, warm_up_ms=125, at=0)
     with pytest.warns(el.types.UsageWarning, match="left out"):
@@ -221,9 +228,8 @@ def test_a_rare_event_that_costs_little_gives_no_warning(setting: Any) -> None:
 
 def test_a_rare_loss_is_named_if_the_protocol_does_not_recover_from_it() -> None:
     network = el.Network(loss_probability=1e-5)
-    late = el.Machine(timer_lateness_ms=(0, 5))
     with pytest.warns(el.types.UsageWarning, match="loss_probability"):
-        found = el.sweeps.tail(el.GarciaMolina(3), 400, network=network, machine=late, **QUICK)
+        found = el.sweeps.tail(el.GarciaMolina(3), 363, network=network, **QUICK)
     assert found.at_least
 
 
