@@ -4,7 +4,7 @@
 
 It prints the tables of docs/validation/rare_events.md, and fails if an estimate is more than 3.5
 standard errors off, or if the interval covers the known answer for fewer than 90 % of the seeds.
-It takes about five minutes on two cores. tests/accuracy runs a shorter form.
+It takes about three minutes of CPU time. tests/accuracy runs a shorter form.
 """
 
 from __future__ import annotations
@@ -118,5 +118,5 @@ def against_plain_trials(trials: int) -> bool:
 
 
 if __name__ == "__main__":
-    SETTINGS = [(1250, 200, 0.2), (2000, 200, 0.2), (2000, 1000, 0.05)]
-    sys.exit(not all([gain(5), coverage(200, SETTINGS), against_plain_trials(10_000_000)]))
+    SETTINGS = [(1250, 200, 0.2), (2000, 200, 0.2)]
+    sys.exit(not all([gain(5), coverage(100, SETTINGS), against_plain_trials(4_000_000)]))

@@ -32,7 +32,7 @@ class _Cause(NamedTuple):
 def missed_causes(
     work: Work, curve: Mapping[float, Estimate], estimate: Callable[[dict[str, Any]], float]
 ) -> list[str]:
-    """Names the rare events that may cause more long failovers than splitting has found.
+    """Names rare events that may cause more long failovers than splitting has found.
 
     ``estimate`` repeats the splitting with another configuration, and returns its probability.
     """
@@ -56,11 +56,17 @@ def missed_causes(
             chances = [chance for chance in chances if chance * per_loss > found.value / 2]
         if chances:
             names.append(cause.name)
+    # Each copy draws its timeouts again, which finds a smooth tail but not a rare second mode. The
+    # chance that no survivor times out is known, and an estimate far below it has missed that mode.
+    if isinstance(timeout := work.options.get("election_timeout_ms"), dict):
+        waiting = work.nodes - bool(work.experiment["moments"])
+        if 2 * found.value < _chance_above(1, timeout, above_ms + min(curve)) ** waiting:
+            names.append(f"very long timeouts from {Delay(timeout)!r} in election_timeout_ms")
     return list(dict.fromkeys(names))
 
 
 def _causes(work: Work, typical_ms: float, above_ms: float) -> Iterator[_Cause]:
-    """Yields the random events of a model, except timeouts, which each copy draws again."""
+    """Yields the random events of a model, except its timeouts."""
 
     def given(name: str) -> list[Any]:
         # Links inherit settings and actions change them, so any two values may meet on one link.

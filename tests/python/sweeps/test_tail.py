@@ -226,6 +226,13 @@ def test_a_rare_event_that_costs_little_gives_no_warning(setting: Any) -> None:
     assert not el.sweeps.tail(el.Raft(3), 1500, **setting, **QUICK).at_least
 
 
+def test_a_rare_second_mode_of_the_timeout_is_named() -> None:
+    timeout = el.delays.hyperexponential(40, 5000, 1e-3, min_ms=150)
+    with pytest.warns(el.types.UsageWarning, match="election_timeout_ms"):
+        found = el.sweeps.tail(el.Raft(3, election_timeout_ms=timeout), 2000, **QUICK)
+    assert found.value < (1e-3 * math.exp(-1850 / 5000)) ** 2 < found.high
+
+
 def test_a_rare_loss_is_named_if_the_protocol_does_not_recover_from_it() -> None:
     network = el.Network(loss_probability=1e-5)
     with pytest.warns(el.types.UsageWarning, match="loss_probability"):
