@@ -34,8 +34,8 @@ SHAPED = el.delays.lognormal(150, 0.5, min_ms=60)
 CASES = {
     "Raft, 5 % loss": Case(el.Raft(5), lossy(0.05), 20),
     "Raft with PreVote, 20 % loss": Case(el.Raft(3, pre_vote=True), lossy(0.2), 80),
-    "Raft with CheckQuorum, 10 % loss": Case(
-        el.Raft(3, pre_vote=True, check_quorum=True), lossy(0.1), 20
+    "Raft with CheckQuorum, 15 % loss": Case(
+        el.Raft(3, pre_vote=True, check_quorum=True), lossy(0.15), 20
     ),
     "Raft, log-normal timeouts": Case(
         el.Raft(3, election_timeout_ms=SHAPED, heartbeat_interval_ms=50), lossy(0.01), 10

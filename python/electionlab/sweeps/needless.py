@@ -27,7 +27,6 @@ from electionlab._util.validation import (
     whole_number,
 )
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.delays import Delay
 from electionlab.experiments import nodes_differ
 from electionlab.model.network import Link, Machine, Network
 from electionlab.model.timeout_policy import warn_if_learning, watch_parameters
@@ -35,6 +34,7 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import OptionsByNode, Protocol, own_policy, with_named_policy
 from electionlab.sweeps import intervals
 from electionlab.sweeps.estimates import Array, Estimate
+from electionlab.sweeps.rare_causes import chance_above, values_named
 
 MONTH_MS = 30 * 24 * 3_600_000
 #: The longest silence, as a multiple of the time in which an isolated leader loses its role.
@@ -187,7 +187,7 @@ def estimate_rate(
             return counted
 
     sampled = _sample_rate(samplers, unlike, relative_error, max_trials, negligible)
-    doubt = _rare_stall(setup, samplers[0], max(sampled.value, negligible))
+    doubt = _missed_cause(samplers[0], max(sampled.value, negligible))
     if sampled.high < counted.low or counted.high < sampled.low:
         doubt = doubt or "The trials with forced silences disagree with the counted elections."
     if elections >= _MIN_EFFECTIVE_ELECTIONS and (doubt or sampled.warning):
@@ -237,18 +237,23 @@ def _count(samplers: Sequence[_Sampler], events: float) -> tuple[Estimate, int, 
     return rate, sum(counts), longest_ms / span_ms
 
 
-def _rare_stall(setup: Mapping[str, Any], sampler: _Sampler, rate: float) -> str | None:
-    """Names a stall that the trials hardly see, and that may occur more often than ``rate``."""
-    for machine in (setup.get("machine"), *(setup.get("machines") or {}).values()):
-        for name in _STALL_SETTINGS:
-            if isinstance(delay := getattr(machine, name, None), Delay):
-                for steps in range(sampler.steps, sampler.steps // 6, -1):
-                    share = delay._share_above(length_ms := steps * sampler.step_ms)
-                    if share < 0.01 and share * sampler.events_per_ms * MONTH_MS > rate:
-                        return (
-                            f"A rare stall may cause more elections than were found: {name} "
-                            f"exceeds {length_ms:.0f} ms with a probability of {share:.1g}."
-                        )
+def _missed_cause(sampler: _Sampler, rate: float) -> str | None:
+    """Names a cause of elections that the short trials miss, and that may exceed ``rate``."""
+    config, longest_ms = sampler.config, sampler.steps * sampler.step_ms
+    for name in _STALL_SETTINGS:
+        for delay in values_named(config, name):
+            for length_ms in np.linspace(1, 0.2, 9) * longest_ms:
+                share = chance_above(1, delay, length_ms)
+                if share < 0.01 and share * sampler.events_per_ms * MONTH_MS > rate:
+                    return (
+                        f"A rare stall may cause more elections than were found: {name} exceeds "
+                        f"{length_ms:.0f} ms with a probability of {share:.1g}."
+                    )
+    # Long outages overlap with each other, and each can cause many elections.
+    for name in ("one_way_delay_ms", "reorder_delay_ms") if any(sampler.orders) else ():
+        for delay in values_named(config, name):
+            if chance_above(1, delay, 3 * longest_ms) > chance_above(0.5, delay, longest_ms):
+                return f"A late message ({name}) can block its link for longer than a trial lasts."
     return None
 
 

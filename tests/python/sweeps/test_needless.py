@@ -207,6 +207,12 @@ def test_a_rare_stall_that_could_dominate_is_named(setting: str) -> None:
     assert rate.high > 100
 
 
+def test_a_link_that_is_blocked_for_longer_than_a_trial_is_named() -> None:
+    held = el.Network(reorder_probability=1e-7, reorder_delay_ms=20_000, fifo=True)
+    with pytest.warns(el.types.UsageWarning, match="reorder_delay_ms"):
+        needless_elections(el.Raft(3), held, max_trials=1000, count_events=0)
+
+
 class Learner(Patient):
     def observe(self, state: Any, seen: Any) -> None:
         state["seen"] = seen.clock_ms
