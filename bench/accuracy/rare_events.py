@@ -5,11 +5,15 @@
 The exit code is 1 unless, in each row of the summary, 90 % of the answers overlap the 95 % interval
 of the count, and no plain value is wrong by more than a factor of 3. A value is plain if it has no
 warning and is not a bound. A refusal counts as an answer that does not overlap.
+
+Elections are counted in runs much shorter than a month. If timeouts grow for ever, as in Omega,
+this overstates the rate of a month, so such a case can expose an estimate but not confirm it.
 """
 
 from __future__ import annotations
 
 import argparse
+import dataclasses
 import itertools
 import math
 import sys
@@ -45,6 +49,8 @@ ROWS: dict[str, dict[str, dict[str, Any]]] = {
         for events in (0, 1_000_000)
     },
 }
+BURST = actions.set_link(el.Link(loss_probability=0.7))
+FAULTS = (actions.pause("random"), actions.crash("random"), actions.partition(), BURST)
 POLICIES = ("drawn_once", "redrawn_each_tick", "quantised", "quantised_per_term", "last_contact")
 OTHER_PROTOCOLS = (
     el.MultiPaxos, el.Viewstamped, el.Zab, el.Omega, el.HeartbeatElection, el.Swim, el.Lease,
@@ -163,10 +169,7 @@ def count_tail(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> C
     arguments = {"protocol": protocol, **draw_setup(rng, protocol, typical_ms, loss)}
     arguments["experiment"] = el.experiments.leader_crash(horizon_ms=100 * typical_ms, **warm_up)
     if rng.random() < 0.25:
-        burst = actions.set_link(el.Link(loss_probability=0.7))
-        fault = rng.choice(
-            [actions.pause("random"), actions.crash("random"), actions.partition(), burst]
-        )
+        fault = rng.choice(FAULTS)
         every_ms = typical_ms * log_uniform(rng, 30, 10_000)
         lasting_ms = typical_ms * log_uniform(rng, 1, 20)
         repair_ms = (lasting_ms, 2 * lasting_ms)
@@ -177,8 +180,40 @@ def count_tail(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> C
         return None
     times = failovers_ms(TRIALS, rng.getrandbits(60), **arguments)
     # The binomial interval also holds for a threshold that is an order statistic of its trials.
-    above_ms = float(times[-LONG_TRIALS - 1])
-    if (longer := int((times > above_ms).sum())) < LONG_TRIALS:
+    return share_above(times, float(times[-LONG_TRIALS - 1]), arguments)
+
+
+def count_rare_cause(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) -> Case | None:
+    """Like `count_tail`, but one rare fault or held message causes most of the long failovers.
+
+    This is the hardest case for splitting, and rates that are drawn blindly seldom produce it.
+    """
+    setup = draw_setup(rng, protocol, typical_ms, rng.choice([0, 0, 0.01]))
+    crash = el.experiments.leader_crash(horizon_ms=100 * typical_ms, **warm_up)
+    base = {"protocol": protocol, "experiment": crash, **setup}
+    above_ms = float(failovers_ms(TRIALS // 4, rng.getrandbits(60), **base)[-1])
+    if math.isinf(above_ms):
+        return None
+    fault, lasting_ms = rng.choice([*FAULTS, None, None]), (above_ms, 2 * above_ms)
+
+    def with_cause(chance: float) -> dict[str, Any]:
+        if fault is None:
+            held = {"reorder_probability": chance, "reorder_delay_ms": lasting_ms}
+            return base | {"network": dataclasses.replace(setup["network"], **held)}
+        action = actions.at_random(fault, every_ms=typical_ms / chance, repair_after_ms=lasting_ms)
+        return base | {"faults": [action]}
+
+    share = float(np.mean(failovers_ms(3000, rng.getrandbits(60), **with_cause(0.02)) > above_ms))
+    if share < 0.002:
+        return None
+    arguments = with_cause(0.02 / share * LONG_TRIALS / TRIALS)
+    return share_above(failovers_ms(TRIALS, rng.getrandbits(60), **arguments), above_ms, arguments)
+
+
+def share_above(times: Any, above_ms: float, arguments: dict[str, Any]) -> Case | None:
+    """Counts the longer times, unless they are too few, or so many that `tail` could count them."""
+    longer = int((times > above_ms).sum())
+    if not LONG_TRIALS / 2 < longer < 2 * LONG_TRIALS:
         return None
     low, high = stats.binomtest(longer, times.size).proportion_ci()
     return Case({**arguments, "above_ms": above_ms}, longer / times.size, low, high)
@@ -221,7 +256,8 @@ def count_needless(rng: Random, protocol: Any, warm_up: Any, typical_ms: float) 
 
 def draw(estimator: str, seed: int, index: int) -> Case:
     """Draws configurations until the truth of one can be counted. It calls no estimator."""
-    count = count_tail if estimator == "tail" else count_needless
+    for_tail = count_tail if index % 4 else count_rare_cause
+    count = for_tail if estimator == "tail" else count_needless
     rng, redrawn = Random(f"{estimator} {seed} {index}"), 0
     with warnings.catch_warnings():
         # Faults leave some trials without a leader to crash, which neither side counts.
