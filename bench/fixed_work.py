@@ -1,4 +1,4 @@
-"""Counts the instructions of five fixed workloads with callgrind, independently of machine load.
+"""Counts the instructions of fixed workloads with callgrind, independently of machine load.
 
     python bench/fixed_work.py
 
@@ -21,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +31,7 @@ void work_begins(void) { CALLGRIND_START_INSTRUMENTATION; CALLGRIND_ZERO_STATS; 
 void work_ends(const char* name) { CALLGRIND_STOP_INSTRUMENTATION; CALLGRIND_DUMP_STATS_AT(name); }
 """
 
+RINGS = ("franklin", "peterson", "hirschberg_sinclair", "itai_rodeh")
 CRASH = {
     "moments": [{"at_ms": (0.0, 75.0), "action": {"action": "crash", "node": "leader"}}],
     "from": 0,
@@ -70,8 +72,22 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
 
 def trials(core: Any, protocol: str, options: dict[str, Any], config: dict[str, Any]) -> int:
     """Runs trials in which the leader crashes."""
-    table = core.run_trials(protocol, 5, options, config, CRASH, trials=2000, threads=1)
+    # Figure 16 crashes the leader in its first heartbeat interval, and a sweep in its second.
+    later = {"at_ms": (50.0, 100.0), "action": {"action": "crash", "node": "leader"}}
+    crash = CRASH if "logs" in options else CRASH | {"moments": [later]}
+    table = core.run_trials(protocol, 5, options, config, crash, trials=2000, threads=1)
     return int(table["event_count"].sum())
+
+
+def ring(core: Any, protocol: str, nodes: int) -> Callable[[], int]:
+    """Simulates the first four events for each node of a ring."""
+    cluster = core.Cluster(protocol, nodes, {}, {"seed": 1}, False)
+
+    def run() -> int:
+        cluster._run_engine(None, 4 * nodes, "never", None, False)
+        return int(cluster.event_count)
+
+    return run
 
 
 def states(core: Any) -> int:
@@ -97,15 +113,32 @@ def inside(module: str, marks: str) -> None:
     warm = {"seed": 1, "initial_leader": 1}
     figure16 = {"heartbeat_interval_ms": 75.0, "logs": [[1, 1], [1, 1], [1, 1], [1], [1]]}
     constant = warm | {"network": {"one_way_delay_ms": 5.0}}
+    lossy = warm | {"network": {"one_way_delay_ms": 5.0, "loss_probability": 0.01}}
+    ticks = {"timeout_policy": "quantised_per_term", "pre_vote": True, "check_quorum": True}
+    writes = {"kind": "exponential", "min_ms": 1.0, "mean_ms": 1.5}
+    slow = warm | {"every_node": {"write_delay_ms": writes, "processing_ms": 1.0}}
+    crashes: dict[str, tuple[str, dict[str, Any], dict[str, Any]]] = {
+        "Figure 16": ("raft", figure16, constant),
+        "Figure 16 with loss": ("raft", figure16, lossy),
+        "Figure 16 with slow machines": ("raft", figure16, slow),
+        "Raft": ("raft", {}, warm),
+        "Raft with loss": ("raft", {}, warm | {"network": {"loss_probability": 0.01}}),
+        "Raft with etcd's rules": ("raft", ticks, warm),
+        "RaftLog": ("raft_log", {}, warm),
+        "Bully": ("bully", {}, warm),
+    }
     work: list[tuple[str, str, Callable[[], int]]] = [
         ("heartbeats of Raft, 5 nodes", "event", heartbeats(core, 5)),
         ("heartbeats of Raft, 100 nodes", "event", heartbeats(core, 100)),
-        (
-            "leader crashes, Raft, 5 nodes",
-            "event",
-            lambda: trials(core, "raft", figure16, constant),
+        *(
+            (f"2,000 trials, {name}", "event", partial(trials, core, *how))
+            for name, how in crashes.items()
         ),
-        ("leader crashes, Bully, 5 nodes", "event", lambda: trials(core, "bully", {}, warm)),
+        *(
+            (f"{name}, {nodes} nodes", "event", ring(core, name, nodes))
+            for name in RINGS
+            for nodes in (1000, 10_000)
+        ),
         ("checker, Raft, 3 nodes, 9 steps", "state", lambda: states(core)),
     ]
     for number, (name, unit, run) in enumerate(work):
@@ -125,7 +158,7 @@ def compiled_by(module: Path) -> str:
 
 
 def count() -> list[Counted]:
-    """All five counts.
+    """The counts of all workloads.
 
     Raises:
         Missing: valgrind, its header or a C compiler is not here.
@@ -191,7 +224,7 @@ def main() -> None:
     print(f"the engine was compiled by {compiled_by(Path(str(_core.__file__)))}")
     for c in count():
         print(
-            f"{c.name:<32} {c.instructions:>12,} instructions, {c.done:>8,} {c.unit}s: "
+            f"{c.name:<44} {c.instructions:>12,} instructions, {c.done:>8,} {c.unit}s: "
             f"{c.instructions / c.done:8.1f} each"
         )
 

@@ -8,7 +8,7 @@ leader. "election" starts with that leader's crash and ends when all other nodes
 one. Protocols that elect only once have no steady phase, and their election is a cold start. Each
 phase runs successive seeds for at least --seconds of CPU time. An election is measured to its end,
 because a large cluster starts it by sending, and a message counts as an event only when it arrives.
-It is cut off after 10 s. Elections of fewer than 30 nodes are skipped, because they take no longer
+It is cut off after 2 s. Elections of fewer than 30 nodes are skipped, because they take no longer
 than a call from Python.
 
 Events per second exclude the construction of the cluster. Bytes per node are the growth of the
@@ -43,16 +43,23 @@ from electionlab.cluster.cluster import make_config
 from electionlab.experiments import leader_crash
 from electionlab.protocols.catalog import make_protocol
 
-NODES = (3, 5, 10, 30, 100, 300, 1000, 3000, 10_000)
+NODES = (3, 100, 1000, 10_000)
 COLUMNS = (
-    "what", "phase", "size", "threads", "per_second", "bytes_per_node", "done", "seconds",
+    "what",
+    "phase",
+    "size",
+    "threads",
+    "per_second",
+    "bytes_per_node",
+    "done",
+    "seconds",
     "left_out",
-)  # fmt: skip
+)
 PATIENCE = 60.0
 #: Elections of fewer nodes are over too soon to be measured.
 SMALLEST_ELECTION = 30
 #: CPU seconds after which an election is cut off.
-LONG = 10.0
+LONG = 2.0
 MEMORY = 6 << 30
 BLOCK = 250_000
 #: Bytes per node are reported from this size on, because smaller clusters allocate no new memory.

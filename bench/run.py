@@ -1,9 +1,8 @@
 """All measurements of speed, in one run: the engine, its trials, calls from Python, growth.
 
-    python bench/run.py [--rounds 5] [--only loop trials calls ring growth] [--library FILE]
+    python bench/run.py [--rounds 5] [--only trials calls ring growth] [--library FILE]
                         [--raftscope CHECKOUT]
 
-loop    the engine's loop beside bare event loops: 5, 100 and 1,000 nodes
 trials  trials of Figure 16 beside a program written by hand, etcd's raft, Rust, Python, SimPy and
         raftscope's model (bench/sweeps.py)
 calls   calls from Python beside a minimal pybind11 call (bench/calls.py)
@@ -13,8 +12,8 @@ growth  how cost grows with nodes, trials and threads (bench/growth.py); not run
 electionlab must be installed. C++ programs are built with CMake into build/bench, or, with
 --library, compiled against a libelectionlab.a that is already built from the same sources. The
 programs run in turn, and the results are medians with their range. Machine speed varies, so compare
-only ratios within one run. This is not a test, but it fails if the programs differ in their order
-of events or their distribution of times. The checker's benchmarks are in bench/peers/run.py.
+only ratios within one run. This is not a test, but it fails if the programs differ in their
+distribution of times. The checker's benchmarks are in bench/peers/run.py.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ import growth
 import sweeps
 from measure import Missing, compile_engine, header, surroundings
 
-PARTS = ("loop", "trials", "calls", "ring", "growth")
+PARTS = ("trials", "calls", "ring", "growth")
 
 
 def run_engine(name: str, library: Path | None, *arguments: str) -> None:
@@ -54,9 +53,6 @@ def main() -> None:
     if given.rounds < 1:
         parser.error(f"--rounds {given.rounds}: must be 1 or more")
     surroundings()
-    if "loop" in given.only:
-        header("the engine's loop")
-        run_engine("engine_loop", given.library, str(given.rounds), "100")
     if "trials" in given.only and not sweeps.compare(given.rounds, 1.0, given.raftscope):
         raise SystemExit("not the same distribution")
     if "calls" in given.only:

@@ -4,7 +4,7 @@
 // shared prefix. At the end of the prefix, trials differ only in when their pending timers will
 // expire and their messages will arrive. Each trial therefore starts from a copy of the simulation
 // at that point, and draws only those times. The result is exactly the same as if the trial had
-// started at time 0.
+// started at time 0. A trial that loses or duplicates a message starts from an earlier copy.
 #pragma once
 
 #include <cstddef>
@@ -53,6 +53,7 @@ class SharedPrefix {
     static constexpr std::size_t max_snapshots = 32;
 
     static bool can_share_prefix(const Simulation& simulation);
+    static bool has_message_fault(const Simulation& prefix, std::uint64_t key);
     static bool track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers);
     static Instant first_random_event(const Simulation& simulation,
                                       const std::vector<RandomTimer>& timers);
