@@ -18,7 +18,7 @@ struct Machine {
     Machine(electionlab::NodeId self_id, electionlab::NodeId member_count,
             typename P::Options given = {})
         : options(std::move(given)), self(self_id), members(member_count) {
-        state.disk = P::initial_disk(options, self);
+        state.disk = electionlab::first_disk<P>(options, self, electionlab::no_node);
     }
 
     [[nodiscard]] electionlab::Context<typename P::Options> context() const {
@@ -34,7 +34,7 @@ struct Machine {
     void restart() {
         effects.clear();
         state.memory = {};
-        P::on_restart(state, context(), effects);
+        electionlab::handle_restart<P>(state, context(), effects);
     }
     template <class Kind>
     void receive(electionlab::NodeId from, Kind message) {

@@ -282,6 +282,168 @@ def test_a_plugin_can_define_its_own_quorums(tmp_path: Path) -> None:
     assert cluster.metrics["no_connected_leader_ms"] - before == pytest.approx(100)
 
 
+COUNTER = """
+#include "electionlab/node/export.h"
+using namespace electionlab;
+
+struct Counter {
+    struct Options {
+        Duration least = ms(10);
+        std::vector<std::uint32_t> sizes{2};
+        std::vector<NodeId> friends;
+        EL_NODE_FIELDS(Options, friends)
+        static void describe(auto& self, auto&& option) {
+            option("least_ms", self.least, "The shortest timeout.");
+            option("sizes", self.sizes, "Numbers.");
+            option("friends", self.friends, "Nodes.");
+        }
+    };
+    struct Twos {
+        std::uint32_t count = 2;
+        std::optional<std::uint32_t> maybe = 2;
+        std::vector<std::uint32_t> counts{0, 2};
+        NodeId peer = 2;
+        std::vector<NodeId> peers{2};
+        EL_FIELDS(Twos, count, maybe, counts, peer, peers)
+        EL_NODE_FIELDS(Twos, peer, peers)
+    };
+    using Message = std::variant<Twos>;
+    using Command = Message;
+    using Memory = Twos;
+    enum class Timer : std::uint8_t { wait };
+    struct Disk {
+        std::uint32_t starts = 0;
+        NodeSet<2> started;
+        EL_FIELDS(Disk, starts, started)
+    };
+    static About about() { return {.name = "counter", .title = "Counts its starts"}; }
+    static View view(const auto&, const auto&) { return {}; }
+    static bool symmetric(const Options&) { return true; }
+    static void on_start(auto& s, const auto& ctx, auto& effects) {
+        ++s.disk.starts;
+        s.disk.started.insert(ctx.self);
+        effects.persist();
+        effects.broadcast(Twos{});
+        effects.note("[twos] {count} and {peer:node}", s.memory.count, s.memory.peer);
+        effects.set_timer(Timer::wait, TimerSpec::between({ctx.options.least, ms(20)}));
+    }
+    static void on_timer(auto&, const auto&, Timer, auto&) {}
+    static void on_message(auto&, const auto&, NodeId, const Message&, auto&) {}
+    static void on_command(auto& s, const auto&, const Command& command, auto&) {
+        s.memory = std::get<Twos>(command);
+    }
+};
+"""
+
+
+@pytest.fixture(scope="module")
+def counter_library(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    source = tmp_path_factory.mktemp("counter") / "counter.cpp"
+    source.write_text(COUNTER + "EL_EXPORT_PROTOCOL(Counter)", encoding="utf-8")
+    done = electionlab("build", source)
+    assert (done.returncode, done.stderr) == (0, "")
+    return source.with_suffix(".so")
+
+
+@pytest.fixture
+def counter(counter_library: Path) -> Any:
+    return el.protocols.load_protocol(counter_library)
+
+
+def test_only_declared_node_fields_are_shown_as_labels(counter: Any) -> None:
+    protocol = counter(["alice", "bob"], sizes=[1, 9], friends=["bob"])
+    assert [list(protocol.options[name]) for name in ("sizes", "friends")] == [[1, 9], ["bob"]]
+    cluster = el.Cluster(protocol, seed=1)
+    cluster.run(until=50)
+    twos = {"count": 2, "maybe": 2, "counts": [0, 2], "peer": "bob", "peers": ["bob"]}
+    assert cluster.nodes["alice"].memory == twos
+    assert cluster.nodes["alice"].disk == {"starts": 1, "started": ["alice"]}
+    assert next(row.fields for row in cluster.trace if row.kind == "send") == twos
+    assert any("2 and bob" in str(row) for row in cluster.trace)
+    others: dict[str, Any] = {"count": 7, "counts": [0, 9], "peer": "alice"}
+    cluster.command("bob", "Twos", **(twos | others))
+    assert cluster.nodes["bob"].memory == twos | others
+
+
+def test_symmetry_never_guesses_whether_a_field_is_a_node(counter: Any) -> None:
+    with pytest.raises(el.checker.CheckError, match="EL_NODE_FIELDS"):
+        el.check(counter(2), "one_leader_at_a_time", symmetry=True)
+
+
+def test_a_restart_runs_on_start_by_default(counter: Any) -> None:
+    cluster = el.Cluster(counter(2), seed=1)
+    cluster.run(until=50)
+    cluster.crash(1)
+    cluster.restart(1)
+    cluster.run(until=100)
+    assert [cluster.nodes[node].disk["starts"] for node in (1, 2)] == [2, 1]
+
+
+@pytest.mark.parametrize(
+    ("nodes", "least_ms", "error"), [(3, 10, "node=3: a NodeSet<2>"), (2, 30, "timer wait=.30")]
+)
+def test_a_small_node_set_and_a_reversed_timer_range_are_refused(
+    counter: Any, nodes: int, least_ms: int, error: str
+) -> None:
+    protocol = counter(nodes, least_ms=least_ms)
+    with pytest.raises(ValueError, match=error):
+        el.Cluster(protocol, seed=1).run(until=50)
+    with pytest.raises(el.checker.CheckError, match=error):
+        el.check(protocol, "one_leader_at_a_time", symmetry=False)
+    with pytest.raises(ValueError, match=error):
+        el.sweep(protocol, trials=20, threads=2)
+
+
+def test_every_hook_that_does_not_fit_is_a_compile_error(tmp_path: Path) -> None:
+    header = (ROOT / "cpp/electionlab/node/hooks.h").read_text(encoding="utf-8")
+    protocol, options, policy = (
+        re.findall(r"\w+", names) for names in re.findall(r"^    int ([^;]*);", header, re.M)
+    )
+    policy.append("drawn")
+    protocol.remove("Timer")  # In GCC, a function does not hide the type of the base class.
+
+    def wrong(names: list[str]) -> str:
+        return "".join(f"static void {name}(char*, char*, char*);" for name in names)
+
+    protocols = [
+        (wrong(protocol), protocol),
+        (f"struct Options {{ {wrong(options)} }};", options),
+        ("private: static std::vector<Property<P>> properties();", ["properties"]),
+        ("std::vector<Property<P>> properties();", ["properties"]),
+        ("static std::array<Invariant<P>, 1> invariants();", ["invariants"]),
+        ("static bool has_quorum(Options&, NodeGroup&);", ["has_quorum"]),
+        ("private: enum class Timer {};", ["Timer", "on_timer"]),
+        ("bool draws = true;", ["draws"]),
+        ("struct Options : Counter::Options { bool validate(NodeId) const; };", ["validate"]),
+        (
+            "static void on_restart(State<P>, const Context<Options>&, Effects<Message>&);",
+            ["handler"],
+        ),
+    ]
+    policies = [
+        (wrong(policy), policy),
+        ("private: bool observe(State&, const Seen&) const;", ["observe"]),
+        ("bool observe(State, const Seen&) const;", ["policy"]),
+    ]
+    # One run of the compiler serves all cases.
+    source = COUNTER.replace("symmetric(const Options&)", "symmetric(const auto&)")
+    source += "struct Policy { struct State { EL_FIELDS(State) }; };"
+    expected: list[str] = []
+    for base, adapter, cases in (
+        ("Counter", "ProtocolOf", protocols),
+        ("Policy", "TimeoutPolicyOf", policies),
+    ):
+        for members, names in cases:
+            source += f"\nnamespace case_{len(expected)} {{ struct P : {base} {{ {members} }};"
+            source += f"auto size = sizeof({adapter}<P>); }}"
+            expected += names
+    (tmp_path / "wrong.cpp").write_text(source, encoding="utf-8")
+    errors = electionlab("build", tmp_path / "wrong.cpp", "--cxx", "g++").stderr
+    refused = re.findall(r"static assertion failed: (?:a )?(\w+) must", errors)
+    assert sorted(refused) == sorted(expected)
+    assert errors.count("error:") == len(expected)
+
+
 def test_build_reports_compiler_errors_and_bad_arguments(tmp_path: Path) -> None:
     (tmp_path / "bad.cpp").write_text("int main() { return }")
     done = electionlab("build", tmp_path / "bad.cpp")

@@ -52,9 +52,19 @@ struct FieldInfo {
     std::int64_t low = INT64_MIN;
     std::int64_t high = INT64_MAX;
 
-    /// Whether the field's type is `NodeId`.
+    /// Whether the field holds a node.
     [[nodiscard]] bool is_node() const {
         return type == FieldType::integer && high == std::numeric_limits<NodeId>::max();
+    }
+    /// Declares that the field holds plain numbers, although it has the limits of a `NodeId`.
+    void set_not_nodes() {
+        if (type == FieldType::node_list) {
+            *this = {name, FieldType::list, {}, {{"", FieldType::integer, {}, {}, 0, high}}};
+        }
+        high -= is_node() ? 1 : 0;
+        for (FieldInfo& item : fields) {
+            item.set_not_nodes();
+        }
     }
 
     friend bool operator==(const FieldInfo&, const FieldInfo&) = default;
@@ -86,8 +96,8 @@ EL_SMALL FieldInfo field_info(std::string_view name) {
                         ? static_cast<std::int64_t>(std::numeric_limits<T>::max())
                         : INT64_MAX;
         // In WebAssembly, `std::size_t` has the limits of a `NodeId`, but it does not name a node.
-        if (!std::same_as<T, NodeId> && info.is_node()) {
-            --info.high;
+        if constexpr (!std::same_as<T, NodeId>) {
+            info.set_not_nodes();
         }
     } else if constexpr (TimeField<T>) {
         info.type = FieldType::duration;
@@ -117,6 +127,9 @@ EL_SMALL std::vector<FieldInfo> field_infos() {
     const T sample{};
     T::for_each_field(sample, [&](std::string_view name, const auto& field) {
         infos.push_back(field_info<std::remove_cvref_t<decltype(field)>>(name));
+        if (detail::is_counter(sample, field)) {
+            infos.back().set_not_nodes();
+        }
     });
     return infos;
 }

@@ -10,8 +10,11 @@
 // `check_fields<VoteReply>()` fails to compile if a member is missing from the list or has an
 // unsupported type. A field can be an integer, a bool, an enumeration, a `Duration` or `Instant`,
 // an `IdList` or `NodeSet`, a `std::string`, a `LogValue`, another struct with EL_FIELDS, or a
-// `std::optional` or `std::vector` of any of these. A `NodeId` (`std::uint32_t`) must hold a node,
-// because users see it as that node's label.
+// `std::optional` or `std::vector` of any of these.
+//
+// Users see a node as its label. `NodeId` is `std::uint32_t`, so the type alone cannot tell a node
+// from a counter. A struct therefore lists its nodes with EL_NODE_FIELDS. Only the built-in
+// structs, in namespace electionlab, need no list: every `NodeId` in them must hold a node.
 #pragma once
 
 #include <bit>
@@ -64,7 +67,27 @@
         return true EL_EACH(EL_EQUAL_FIELD, Type __VA_OPT__(, ) __VA_ARGS__);                \
     }
 
+#define EL_IS_FIELD(Type, field) || address == &self.field
+
+/// Declares the fields or options whose `NodeId`s are nodes, also inside an optional or a vector.
+#define EL_NODE_FIELDS(Type, ...)                                                       \
+    [[maybe_unused]] friend bool is_node_field(const Type& self, const void* address) { \
+        return false EL_EACH(EL_IS_FIELD, Type, __VA_ARGS__);                           \
+    }
+
+// This function is global because GCC omits a function's own namespace from the name of T.
+template <class T>
+constexpr bool is_in_namespace_electionlab() {
+    return std::string_view(__PRETTY_FUNCTION__).find("T = electionlab::") !=
+           std::string_view::npos;
+}
+
 namespace electionlab {
+
+/// Matches the types of this library, as opposed to a user's.
+template <class T>
+concept BuiltIn = is_in_namespace_electionlab<T>();
+static_assert(BuiltIn<Value> && !BuiltIn<std::vector<Value>>);
 
 template <class T>
 concept HasFields = requires { T::type_name; };
@@ -106,6 +129,37 @@ template <class T>
 inline constexpr bool is_list = false;
 template <class T>
 inline constexpr bool is_list<std::vector<T>> = !std::same_as<T, NodeId> && !std::same_as<T, bool>;
+
+template <class T>
+inline constexpr bool has_uint32 = std::same_as<T, std::uint32_t>;
+template <class T>
+inline constexpr bool has_uint32<std::optional<T>> = has_uint32<T>;
+template <class T>
+inline constexpr bool has_uint32<std::vector<T>> = has_uint32<T>;
+
+// Returns whether a field of `owner` has the type of node ids, but holds plain numbers.
+template <class Owner, class T>
+EL_HOT bool is_counter(const Owner& owner, const T& field) {
+    if constexpr (BuiltIn<Owner> || !has_uint32<T>) {
+        return false;
+    } else if constexpr (requires { is_node_field(owner, &field); }) {
+        return !is_node_field(owner, &field);
+    } else {
+        return true;
+    }
+}
+
+// Turns a node id, or those in nested lists, into plain numbers.
+inline Value as_numbers(const Value& value) {
+    if (const auto* list = value.get_if<Value::List>()) {
+        Value::List numbers;
+        for (const Value& item : *list) {
+            numbers.push_back(as_numbers(item));
+        }
+        return numbers;
+    }
+    return value.is_node() ? Value(*value.get_if<std::int64_t>()) : value;
+}
 
 struct AnyField {
     template <class T>
@@ -240,6 +294,9 @@ Value to_value(const T& value) {
         Value::Dict dict;
         T::for_each_field(value, [&](std::string_view name, const auto& field) {
             dict.emplace_back(std::string(name), to_value(field));
+            if (detail::is_counter(value, field)) {
+                dict.back().second = detail::as_numbers(dict.back().second);
+            }
         });
         return dict;
     } else if constexpr (NamedEnum<T>) {

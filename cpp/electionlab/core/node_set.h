@@ -5,8 +5,11 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
+#include "electionlab/core/errors.h"
 #include "electionlab/core/ids.h"
+#include "electionlab/core/inlining.h"
 
 namespace electionlab {
 
@@ -17,11 +20,21 @@ class NodeSet {
  public:
     static constexpr std::size_t capacity = MaxNodes;
 
-    constexpr void insert(NodeId node) { words_[word(node)] |= bit(node); }
-    constexpr void erase(NodeId node) { words_[word(node)] &= ~bit(node); }
+    /// Throws `InvalidArgument` unless the node is from 1 to `MaxNodes`.
+    constexpr void insert(NodeId node) {
+        if (!fits(node)) [[unlikely]] {
+            refuse(node);
+        }
+        words_[word(node)] |= bit(node);
+    }
+    constexpr void erase(NodeId node) {
+        if (fits(node)) {
+            words_[word(node)] &= ~bit(node);
+        }
+    }
     constexpr void clear() { words_.fill(0); }
     [[nodiscard]] constexpr bool contains(NodeId node) const {
-        return (words_[word(node)] & bit(node)) != 0;
+        return fits(node) && (words_[word(node)] & bit(node)) != 0;
     }
     [[nodiscard]] constexpr std::size_t size() const {
         std::size_t count = 0;
@@ -44,6 +57,12 @@ class NodeSet {
     friend constexpr bool operator==(const NodeSet&, const NodeSet&) = default;
 
  private:
+    static constexpr bool fits(NodeId node) { return node - 1 < MaxNodes; }
+    [[noreturn]] EL_SMALL static void refuse(NodeId node) {
+        const std::string most = std::to_string(MaxNodes);
+        invalid("node", std::to_string(node),
+                "a NodeSet<" + most + "> holds only the nodes 1 to " + most);
+    }
     static constexpr std::size_t word(NodeId node) { return (node - 1) / 64; }
     static constexpr std::uint64_t bit(NodeId node) {
         return std::uint64_t{1} << ((node - 1) % 64);

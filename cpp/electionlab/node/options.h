@@ -7,7 +7,7 @@
 //         static void describe(Self& self, Visit&& option) {
 //             option("election_timeout_ms", self.election_timeout, "How long ... [ms]");
 //         }
-//         void validate(NodeId nodes) const;
+//         void validate(NodeId nodes) const;          // optional: refuses wrong values
 //         std::vector<std::string> warnings() const;  // optional: about dubious values
 //         void prepare(NodeId nodes);   // optional: precomputes lookup tables
 //         static constexpr std::array cluster_wide{"topology"};  // optional: see OptionScope
@@ -204,6 +204,9 @@ EL_SMALL Value options_to_value(const Options& options) {
     Value::Dict dict;
     Options::describe(options, [&](std::string_view name, const auto& option, std::string_view) {
         dict.emplace_back(std::string(name), detail::option_value(option));
+        if (detail::is_counter(options, option)) {
+            dict.back().second = detail::as_numbers(dict.back().second);
+        }
     });
     return dict;
 }
@@ -274,6 +277,13 @@ EL_SMALL std::vector<OptionInfo> option_infos() {
                 info.choices = field_info<typename T::Choice>("").names;
             }
             info.names_nodes = NodeIds<T> || requires { T::value_type::consists_of_nodes; };
+            if (detail::is_counter(defaults, option)) {
+                info.names_nodes = false;
+                info.default_value = detail::as_numbers(info.default_value);
+            } else if (!BuiltIn<Options> && detail::has_uint32<T> && !info.names_nodes) {
+                invalid("EL_NODE_FIELDS", info.name,
+                        "an option that names nodes must be a std::vector<NodeId>");
+            }
             infos.push_back(std::move(info));
         });
     for (OptionInfo& info : infos) {

@@ -24,6 +24,7 @@
 
 #include "electionlab/core/errors.h"
 #include "electionlab/core/random.h"
+#include "electionlab/node/hooks.h"
 #include "electionlab/node/options.h"
 #include "electionlab/node/timer.h"
 #include "electionlab/node/value_type.h"
@@ -120,10 +121,27 @@ class TimeoutPolicyOf final : public AnyTimeoutPolicy {
     using State = typename Policy::State;
     static_assert(detail::member_count<State>() == State::field_total,
                   "EL_FIELDS must name every member of the policy's State");
-    static constexpr bool observes = requires { &Policy::observe; };
+    static constexpr bool observes =
+        requires(const Policy& policy, State& state, const Seen& seen) {
+            detail::returns<bool>(policy.observe(state, seen));
+        };
     static constexpr bool has_parameters = requires(Policy& policy) {
         Policy::describe(policy, [](std::string_view, auto&, std::string_view) {});
     };
+    EL_HOOK(Policy, observe, "bool observe(State&, const Seen&) const", requires observes);
+    EL_HOOK(Policy, describe, "static void describe(auto& self, auto&& option)",
+            requires has_parameters);
+    EL_HOOK(Policy, uses_random, "static constexpr bool uses_random",
+            typename std::bool_constant<Policy::uses_random>);
+    EL_HOOK(Policy, uses_delays, "static constexpr bool uses_delays",
+            typename std::bool_constant<Policy::uses_delays>);
+    EL_HOOK(Policy, drawn, "static constexpr TimeoutPolicy drawn",
+            typename std::integral_constant<TimeoutPolicy, Policy::drawn>);
+    static_assert(
+        !requires { detail::takes_copy<State>(&Policy::observe); } &&
+            !requires { detail::takes_copy<State>(&Policy::timeout); },
+        "a policy must take State& by reference");
+
     static constexpr Traits declared_traits() {
         Traits declared{observes, requires { requires Policy::uses_random; },
                         requires { requires Policy::uses_delays; }};

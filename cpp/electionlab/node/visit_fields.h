@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/core/time.h"
@@ -78,16 +79,21 @@ void for_each_epoch(T& value, Visit&& visit) {
     }
 }
 
-/// Replaces every node id in a value, so that node i becomes names[i - 1]. Every field of type
-/// `NodeId` is treated as a node id, so a symmetric protocol must not use that type for other
-/// numbers.
+/// Replaces every node id in a value, so that node i becomes names[i - 1]. A `NodeId` that is not
+/// declared as a node is refused, because a wrong guess would make the checker miss states.
 template <class T>
 void rename_nodes(T& value, std::span<const NodeId> names) {
     if constexpr (std::same_as<T, NodeId>) {
         value = value == no_node ? no_node : names[value - 1];
     } else if constexpr (HasFields<T>) {
-        T::for_each_field(value,
-                          [&](std::string_view, auto& field) { rename_nodes(field, names); });
+        T::for_each_field(value, [&](std::string_view name, auto& field) {
+            if (detail::is_counter(value, field)) {
+                invalid("field", std::string(T::type_name).append(".").append(name),
+                        "a symmetric protocol must list each NodeId or std::uint32_t in "
+                        "EL_NODE_FIELDS; give a counter another type");
+            }
+            rename_nodes(field, names);
+        });
     } else if constexpr (is_node_set<T>) {
         T renamed;
         value.for_each([&](NodeId node) { renamed.insert(names[node - 1]); });

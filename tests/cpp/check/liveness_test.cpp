@@ -24,7 +24,6 @@ struct TokenOptions {
     static void describe(Self& self, Visit&& option) {
         option("ends", self.ends, "Node 1 has a timer that ends it.");
     }
-    void validate(NodeId) const {}
 };
 
 // A protocol that passes a token around a ring forever. Optionally, a timer makes node 1 leader,
@@ -46,7 +45,6 @@ struct Token {
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
     enum class Timer : std::uint8_t { end };
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State&, const Context& ctx, Effects& effects) {
         if (ctx.self == 1) {
             effects.send(2, Pass{});
@@ -173,7 +171,6 @@ struct EndlessCandidateOptions {
         option("leads_in", self.leads_in, "It leads in this term.");
         option("every_second", self.every_second, "It notes every second term.");
     }
-    void validate(NodeId) const {}
 };
 
 struct EndlessCandidate {
@@ -197,7 +194,6 @@ struct EndlessCandidate {
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return of == "Memory" && field == "term";
     }
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State&, const Context&, Effects& effects) { arm(effects); }
     static void on_restart(State&, const Context&, Effects&) {}
     static void on_timer(State& s, const Context& ctx, Timer, Effects& effects) {

@@ -33,7 +33,6 @@ struct RandomOptions {
     static void describe(Self& self, Visit&& option) {
         option("seed", self.seed, "Chooses the rules.");
     }
-    void validate(NodeId) const {}
 };
 
 // A protocol whose seed decides what a node does for each combination of state and input.
@@ -46,6 +45,7 @@ struct Random {
     struct Meet {
         NodeId peer = no_node;
         EL_FIELDS(Meet, peer)
+        EL_NODE_FIELDS(Meet, peer)
     };
     using Message = std::variant<Note>;
     using Command = std::variant<Meet>;
@@ -56,13 +56,13 @@ struct Random {
     struct Memory {
         NodeId peer = no_node;
         EL_FIELDS(Memory, peer)
+        EL_NODE_FIELDS(Memory, peer)
     };
     using State = electionlab::State<Random>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
     enum class Timer : std::uint8_t { tick };
 
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         s.disk.phase = ctx.self == ctx.initial_leader ? 3 : 0;
         effects.persist();

@@ -29,7 +29,6 @@ struct ModelOptions {
         option("amnesia", self.amnesia, "A bug: a restart forgets the vote, and keeps the term.");
         option("wrongly_stale", self.wrongly_stale, "A bug: old requests are called stale.");
     }
-    void validate(NodeId) const {}
 };
 
 struct Model {
@@ -48,6 +47,7 @@ struct Model {
         Epoch term = 0;
         NodeId voted_for = no_node;
         EL_FIELDS(Disk, term, voted_for)
+        EL_NODE_FIELDS(Disk, voted_for)
     };
     struct Memory {
         Role role = Role::follower;
@@ -59,7 +59,6 @@ struct Model {
     using Effects = electionlab::Effects<Message>;
     enum class Timer : std::uint8_t { election };
 
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State&, const Context&, Effects& effects) { arm(effects); }
     static void on_restart(State& s, const Context& ctx, Effects& effects) {
         if (ctx.options.amnesia) {

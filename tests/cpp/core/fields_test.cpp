@@ -31,6 +31,7 @@ struct Whole {
     std::uint32_t number = 0;
     std::vector<NodeId> more;
     EL_FIELDS(Whole, inner, flag, span, set, list, number, more)
+    EL_NODE_FIELDS(Whole, more)
 };
 
 struct Nothing {
@@ -53,6 +54,7 @@ struct Promise {
     std::vector<std::optional<Duration>> waits;
     std::string path;
     EL_FIELDS(Promise, ballot, accepted, leader, log, numbers, waits, path)
+    EL_NODE_FIELDS(Promise, leader)
 };
 static_assert(check_fields<Promise>());
 static_assert(FieldValue<std::vector<std::vector<IdList>>> && FieldValue<std::string>);

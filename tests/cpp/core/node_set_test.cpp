@@ -58,4 +58,17 @@ TEST_CASE("quorum: quorum_size is the smallest size at which any two sets inters
     }
 }
 
+TEST_CASE("node set: a node outside its capacity is refused and is never a member",
+          "[core][node_set]") {
+    NodeSet<64> set;
+    set.insert(1);
+    set.insert(64);
+    for (const NodeId node : {no_node, NodeId{65}}) {
+        CHECK_THROWS_AS(set.insert(node), InvalidArgument);
+        CHECK_FALSE(set.contains(node));
+        set.erase(node);
+    }
+    CHECK(set.size() == 2);
+}
+
 }  // namespace node_set_test

@@ -25,7 +25,7 @@ class Untimed {
  public:
     Untimed(NodeId members, std::uint64_t seed) : stream_{mix64(seed)}, nodes_(members) {
         for (NodeId node = 1; node <= members; ++node) {
-            at(node).state.disk = at(node).durable = P::initial_disk(options_, node);
+            at(node).state.disk = at(node).durable = first_disk<P>(options_, node, no_node);
             handle(node,
                    [&](auto& s, const auto& ctx, auto& effects) { P::on_start(s, ctx, effects); });
         }
@@ -68,7 +68,7 @@ class Untimed {
             } else {
                 at(node).up = true;
                 handle(node, [&](auto& s, const auto& ctx, auto& effects) {
-                    P::on_restart(s, ctx, effects);
+                    handle_restart<P>(s, ctx, effects);
                 });
             }
             if (in_flight_.size() > 200) {  // drop old messages to bound the backlog

@@ -59,6 +59,7 @@ struct Watch {
         std::string text;
         std::optional<NodeId> to;  // if set, only this node receives the entry
         EL_FIELDS(Write, text, to)
+        EL_NODE_FIELDS(Write, to)
     };
     struct Forget {
         EL_FIELDS(Forget)
@@ -86,7 +87,6 @@ struct Watch {
     enum class Timer : std::uint8_t { suspect, beat };
     static constexpr bool per_peer(Timer timer) { return timer == Timer::suspect; }
 
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static Disk empty_disk(const Options&, NodeId) { return {{}, false}; }
     static void on_start(Watch::State&, const Context& ctx, Effects& effects) {
         effects.set_timer(Timer::beat, TimerSpec::fixed(ctx.options.beat));

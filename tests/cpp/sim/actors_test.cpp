@@ -26,7 +26,6 @@ struct LockOptions {
         option("write_interval_ms", self.write_interval, "Time between the holder's writes.");
         option("fencing", self.fencing, "Whether the resource refuses old tokens.");
     }
-    void validate(NodeId) const {}
 };
 
 // The members are nodes 1..n. The lock service and the resource come after them.
@@ -56,6 +55,7 @@ struct LockHolder {
         std::int64_t refused = 0;
         std::int64_t stale = 0;  // writes accepted after one with a newer token
         EL_FIELDS(Memory, token, holder, accepted, refused, stale)
+        EL_NODE_FIELDS(Memory, holder)
     };
     using State = electionlab::State<LockHolder>;
     using Context = electionlab::Context<Options>;
@@ -68,7 +68,6 @@ struct LockHolder {
     static NodeId service(const Context& ctx) { return ctx.members + 1; }
     static NodeId resource(const Context& ctx) { return ctx.members + 2; }
 
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(LockHolder::State&, const Context& ctx, Effects& effects) {
         if (ctx.self <= ctx.members) {
             effects.set_timer(Timer::acquire, TimerSpec{ms(1), ms(20)});

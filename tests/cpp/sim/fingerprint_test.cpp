@@ -18,7 +18,6 @@ using namespace story;
 struct ProbeOptions {
     template <class Self, class Visit>
     static void describe(Self&, Visit&&) {}
-    void validate(NodeId) const {}
 };
 
 // A protocol in which each timer does one small thing, so that a test can build a state step by
@@ -42,7 +41,6 @@ struct Probe {
     using Effects = electionlab::Effects<Message>;
     enum class Timer : std::uint8_t { set, send, arm_x, arm_y, x, y, write };
 
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(Probe::State&, const Context& ctx, Effects& effects) {
         for (const Timer t : {Timer::set, Timer::send, Timer::arm_x, Timer::arm_y, Timer::write}) {
             if (ctx.self == 1) {

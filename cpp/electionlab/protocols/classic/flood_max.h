@@ -136,7 +136,6 @@ struct FloodMax {
     enum class Timer : std::uint8_t { round };
 
     // --- inputs ---
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);

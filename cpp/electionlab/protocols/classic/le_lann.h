@@ -65,7 +65,6 @@ struct LeLann {
     using Effects = electionlab::Effects<Message>;
 
     // --- inputs ---
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,

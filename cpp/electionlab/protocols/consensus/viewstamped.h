@@ -206,7 +206,6 @@ struct Viewstamped {
     }
 
     // --- functions that the simulator and the model checker call ---
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);

@@ -116,7 +116,6 @@ struct Omega {
     static constexpr bool per_peer(Timer timer) { return timer == Timer::silence; }
 
     // --- inputs ---
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, NodeId about, Effects& effects);

@@ -145,7 +145,6 @@ struct Lease {
     static std::vector<ActorKind> actors(const Options&, NodeId) { return {{"lease manager", 1}}; }
 
     // --- inputs ---
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);

@@ -176,7 +176,6 @@ struct ZkLock {
     static std::vector<ActorKind> actors(const Options&, NodeId) {
         return {{"coordination service", 1}};
     }
-    static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);
