@@ -26,6 +26,7 @@ LAYERS: dict[str, set[str]] = {
     "check": {"system", "core", "node", "sim"},
     "sweep": {"system", "core", "node", "sim"},
     "debugger": {"core", "node", "sim", "catalog"},
+    "api": {"core", "node", "sim", "check", "sweep", "catalog"},
     "catalog": {
         "system", "core", "node", "detectors", "services", "protocols", "sim", "check", "sweep",
     },
@@ -75,6 +76,8 @@ def _layer_of(name: str) -> str:
     # bench/call is a minimal binding, the baseline for the cost of our calls.
     if parts[:2] in (["cpp", "bindings"], ["bench", "call"]):
         return "bindings"
+    if name == "cpp/electionlab/electionlab.h":
+        return "api"
     if parts[:2] == ["cpp", "electionlab"] and len(parts) > 3:
         return parts[2]
     return ""

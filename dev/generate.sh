@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes the committed files that are made from the code.
 #
-#   dev/generate.sh        the type stubs, the scenarios and the tables in docs/
+#   dev/generate.sh        the type stubs, the C++ setters, the scenarios and the tables in docs/
 #   dev/generate.sh wasm   the WebAssembly engine of the saved pages
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"  # also repairs Windows line endings
 
@@ -9,6 +9,7 @@ has_venv || fail "first run: bash dev/setup.sh --edit"
 case ${1:-} in
 "")
     python dev/generate/stubs.py
+    python dev/generate/cpp_protocols.py
     python dev/generate/scenarios.py --rewrite
     python dev/generate/tables.py
     ;;

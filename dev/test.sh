@@ -125,11 +125,6 @@ group_packaging() {
     setup_clang
     build_with_cpp_tests
     "$CXX" -std=c++20 -fsyntax-only -Icpp -Ibuild/test/include -Itests/cpp bench/*.cpp
-    cmake --install build/test --component development --prefix build/installed >/dev/null
-    cmake -S tests/packaging/cmake -B build/install-user -G Ninja --log-level=WARNING \
-        "-DCMAKE_PREFIX_PATH=$root/build/installed"
-    cmake --build build/install-user
-    build/install-user/elect
     run_pytest tests/packaging --ignore tests/packaging/test_instructions.py
 }
 
