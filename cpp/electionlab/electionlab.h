@@ -110,8 +110,9 @@ class Cluster {
     /// Like `run_until_leader`, but waits for the next election. Use it after a partition, because
     /// the old leader may still act as leader.
     NodeId run_until_new_leader(Duration within = seconds(60));
-    /// Applies an action now.
-    void act(const Action& action);
+    /// Applies an action now. Returns false if it had no effect, like the crash of a node that is
+    /// down.
+    bool act(const Action& action);
 
     [[nodiscard]] Instant now() const;
     /// The acting leader, or `no_node`.

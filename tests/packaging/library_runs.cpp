@@ -83,6 +83,7 @@ int main() {
          columns(el::run_trials(
              raft, {.count = 50, .fault = el::crash("leader"), .fault_at = {ms(50), ms(100)}},
              {.seed = 3, .initial_leader = 1}))},
+        {"effects", List{log.act(el::crash(2)), log.act(el::crash(2))}},
         {"check", List{checked.states, checked.exhausted, checked.violated}},
         {"refused",
          List{refused_parameter([] { return el::Cluster(el::Raft(0)); }),

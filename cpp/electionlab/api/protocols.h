@@ -5,7 +5,8 @@
 #include "electionlab/api/protocol_choice.h"
 
 // clang-format off
-#define EL_SETTER(name, unit, Type) auto& name(const Type& to) { set(#name unit, to); return *this; }
+#define EL_SETTER(name, unit, Type) \
+    auto& name(const Type& to) { set(#name unit, to); return *this; }
 
 namespace electionlab::api {
 
