@@ -17,11 +17,11 @@ import typer
 from electionlab._util import system
 from electionlab._util.json_data import json_value
 from electionlab._util.untrusted import for_spreadsheet, shown
-from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
 
 if TYPE_CHECKING:
     import pandas as pd
+
+    from electionlab.cluster.cluster import Cluster
 
 P = ParamSpec("P")
 
@@ -151,6 +151,9 @@ def report_run(
     cluster: Cluster, *, as_json: bool, quiet: bool, show_routine: bool, plot: Path | None
 ) -> NoReturn:
     """Prints a finished run and saves its plot if requested. Exits with 1 if the run failed."""
+    # Imported here, because --help needs this module but not NumPy.
+    from electionlab.cluster.narration import failed, outcome_of
+
     trace = cluster.trace
     outcome = outcome_of(cluster)
     # Save the plot first. If the output is piped to a program such as `head`, printing can end the
@@ -170,6 +173,8 @@ def report_run(
 def _print_run(
     cluster: Cluster, outcome: Mapping[str, Any], *, as_json: bool, quiet: bool, show_routine: bool
 ) -> None:
+    from electionlab.cluster.narration import measure_lines, narrate, outcome_lines
+
     trace, logs = cluster.trace, cluster.logs
     if as_json:
         document = {

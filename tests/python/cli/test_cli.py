@@ -15,10 +15,11 @@ from typing import Any
 
 import numpy as np
 import pytest
+import typer
 
 import electionlab as el
 from electionlab import actions
-from electionlab.cli.commands import COMMANDS
+from electionlab.cli.commands import COMMANDS, app
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
 from tests.python.cli.helpers import PNG, call, document, refused
@@ -538,3 +539,21 @@ regions = {{ "{a}" = "east", "{b}" = "east", "{c}" = "west" }}
 "options.{b}.pre_vote" = [false, true]
 """)
     call("sweep", "regions.toml", "--out", "regions.parquet", "--threads", "1")
+
+
+def test_the_main_help_imports_no_command() -> None:
+    code = (
+        "import sys; from electionlab.cli import app\n"
+        "app(['--help'], standalone_mode=False); print(*sys.modules, file=sys.stderr)"
+    )
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    imported = set(done.stderr.split())
+    assert "typer" in imported
+    assert not imported & {"numpy", "electionlab.protocols", "electionlab.cli.options"}
+
+
+def test_the_main_help_summarises_each_command_as_its_own_help_does() -> None:
+    group: Any = typer.main.get_command(app)
+    for commands in COMMANDS.values():
+        for name, entry in commands.items():
+            assert group.get_command(None, name).get_short_help_str(100) == entry.summary
