@@ -364,11 +364,14 @@ def test_a_predicate_that_raises_leaves_a_partial_result() -> None:
         el.check(el.Raft(3), lambda state: 3, bounds=el.checker.Bounds(epoch=1))  # type: ignore[arg-type,return-value]
 
 
+# Only debug=True notices state in a global variable.
+CALLS = itertools.count()
+
+
 class Nondeterministic(el.UserProtocol):
     """A nondeterministic protocol, whose behaviour depends on how often it was called."""
 
     messages = ("Claim",)
-    count = itertools.count()
 
     def memory(self, node: int) -> dict[str, int]:
         return {"drawn": 0}
@@ -377,7 +380,7 @@ class Nondeterministic(el.UserProtocol):
         ctx.broadcast("Claim")
 
     def on_message(self, ctx: Any, sender: int, message: Any) -> None:
-        ctx.memory["drawn"] = next(self.count)
+        ctx.memory["drawn"] = next(CALLS)
 
     def view(self, ctx: Any) -> tuple[str, int, int]:
         return "follower", 0, 0

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import copy
 import dataclasses
+import functools
+import itertools
+import logging
 import math
 import pickle
 import random
@@ -16,6 +19,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+import numpy as np
 import pytest
 
 import electionlab as el
@@ -914,7 +918,8 @@ class Remembering(el.UserProtocol):
 
 def test_a_handler_sees_the_state_as_deepcopy_would_copy_it() -> None:
     protocol = Remembering()
-    el.Cluster(protocol, seed=1, record=False).run(max_events=500)
+    with pytest.warns(el.types.UsageWarning, match=r"ctx\.memory"):
+        el.Cluster(protocol, seed=1, record=False).run(max_events=500)
     assert protocol.compared == 499
 
 
@@ -983,12 +988,11 @@ def test_messages_are_formatted_like_built_in_ones() -> None:
 
 
 def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
-    class Fickle(Fragile):
-        counter = 0
+    counter = itertools.count(1)  # a run does not notice state in a closure
 
+    class Fickle(Fragile):
         def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
-            Fickle.counter += 1
-            ctx.set_timer("tick", 10 + Fickle.counter)
+            ctx.set_timer("tick", 10 + next(counter))
 
     cluster = el.Cluster(Fickle(2, raise_error), seed=1)
     cluster.run_for(200)
@@ -1187,3 +1191,136 @@ def test_the_repr_of_a_protocol_shows_the_options_that_differ_from_their_default
 
     assert repr(Voter(3, 50)) == "Voter(nodes=3, wait_ms=50)"
     assert repr(Voter(3, 50, persists=False)) == "Voter(nodes=3, wait_ms=50, persists=False)"
+
+
+def ticking(act: Callable[[Any], object], at: int = 1) -> Any:
+    """Returns a new class whose nodes call ``act(self)`` at their last tick, number ``at``."""
+
+    class Base(el.UserProtocol):
+        __slots__ = ("slot",)
+        inherited: Any = set()  # noqa: RUF012
+
+    class Ticking(Base):
+        timers = ("tick",)
+        fails_over = False
+
+        def __init__(self, nodes: int) -> None:
+            super().__init__(nodes)
+            self.seen: set[int] = set()
+            self.nested = {"a": ([0],)}
+            self.slot = [0]
+            self.array = np.zeros(2)
+            self.large = [0] * 2000
+            self.rng = random.Random(1)
+            self.ids = itertools.count()
+            self.log = logging.getLogger("ticking")
+
+        @functools.cached_property
+        def highest(self) -> int:
+            return self.nodes
+
+        def memory(self, node: int) -> int:
+            return 0
+
+        def on_start(self, ctx: Any) -> None:
+            ctx.set_timer("tick", 1, 2)
+
+        def on_timer(self, ctx: Any, timer: str) -> None:
+            ctx.memory += 1
+            if ctx.memory == at:
+                act(self)
+            else:
+                self.on_start(ctx)
+
+        def view(self, ctx: Any) -> Any:
+            if ctx.memory < at:
+                return "follower", None, 0
+            return "leader" if ctx.node == 1 else "follower", 1, 0
+
+    return Ticking
+
+
+SHARED_CHANGES: dict[str, Callable[[Any], object]] = {
+    "self.new": lambda p: setattr(p, "new", 1),
+    "self.seen": lambda p: p.seen.symmetric_difference_update({1}),  # the second node undoes it
+    "self.nested": lambda p: p.nested["a"][0].append(1),
+    "self.slot": lambda p: setattr(p, "slot", 1),
+    "self.array": lambda p: p.array.fill(1),
+    "self.rng": lambda p: p.rng.random(),
+    "self.ids": lambda p: next(p.ids),
+    "Ticking.new": lambda p: setattr(type(p), "new", 1),
+    "Base.inherited": lambda p: p.inherited.add(1),
+    "of random": lambda _: random.random(),
+    "of numpy.random": lambda _: np.random.rand(),  # noqa: NPY002
+}
+
+
+@pytest.mark.parametrize("name", SHARED_CHANGES)
+def test_a_change_of_shared_state_warns_in_a_run_and_fails_a_check(name: str) -> None:
+    with pytest.warns(el.types.UsageWarning, match=name) as caught:
+        el.Cluster(ticking(SHARED_CHANGES[name], at=40)(2), seed=1).run_for(100)
+    assert len(caught) == 1
+    with pytest.raises(ValueError, match=name):
+        el.check(ticking(SHARED_CHANGES[name])(2))
+    with pytest.raises(ValueError, match=name):
+        el.checker.check_eventually(ticking(SHARED_CHANGES[name])(2), lambda _: False)
+
+
+@pytest.mark.parametrize(
+    "act", [lambda p: p.large.append(1), functools.partial(lambda _: random.random())]
+)
+def test_a_check_sees_the_late_changes_that_a_run_only_samples(act: Any) -> None:
+    with pytest.raises(ValueError, match=r"ctx\.random"):
+        el.check(ticking(act, at=40)(1), threads=2)
+
+
+def test_a_check_refuses_shared_state_that_an_earlier_run_has_filled() -> None:
+    own, in_class = ticking(lambda p: p.seen.add(1))(2), ticking(lambda p: p.inherited.add(1))
+    for ran, checked in [(own, own), (in_class(2), in_class(2))]:
+        with pytest.warns(el.types.UsageWarning):
+            el.Cluster(ran, seed=1).run_for(10)
+        for protocol in (checked, copy.deepcopy(checked)):
+            with pytest.raises(ValueError, match=r"ctx\.memory"):
+                el.check(protocol)
+
+
+@pytest.mark.parametrize(
+    "study",
+    [
+        lambda p: el.sweep(p, trials=3),
+        lambda p: el.sweeps.tail(p, 1.9, experiment=el.experiments.cold_start()),
+        lambda p: el.studies.soak(p, faults=5),
+    ],
+)
+def test_studies_warn_of_shared_state(study: Any) -> None:
+    protocol = ticking(lambda p: p.seen.add(1))(3)
+    del protocol.array, protocol.rng, protocol.ids, protocol.log  # a sweep records the options
+    with pytest.raises(el.types.UsageWarning, match=r"self\.seen"):
+        study(protocol)
+
+
+def test_the_script_a_logger_and_a_cached_property_are_not_shared_state() -> None:
+    protocol = ticking(lambda p: p.log.debug("%s", p.highest), at=3)(2)
+    protocol.cluster = cluster = el.Cluster(protocol, seed=1)
+    for step in range(6):
+        protocol.seen.add(step)
+        protocol.drawn = type(protocol).drawn = random.random()
+        cluster.step()
+    assert el.check(protocol, progress=lambda _: random.random()).exhausted
+
+
+@pytest.mark.parametrize(
+    ("wrong", "right"),
+    [
+        ("on_receive", "on_message"),
+        ("receive", "on_message"),
+        ("onRestart", "on_restart"),
+        ("initial_disk", "disk"),
+        ("has_qourum", "has_quorum"),
+        ("invariant", "invariants"),
+    ],
+)
+def test_a_misspelt_handler_or_hook_is_named(wrong: str, right: str) -> None:
+    value = {} if wrong == "invariant" else lambda self, ctx: None
+    with pytest.warns(el.types.UsageWarning, match=f"{wrong}.* {right}"):
+        type("Misspelt", (el.UserProtocol,), {"messages": ("Hello",), wrong: value})(3)
