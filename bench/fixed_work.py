@@ -61,7 +61,7 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
     cluster = core.Cluster("raft", nodes, {}, {"seed": 1, "initial_leader": 1}, False)
 
     def run(events: int) -> int:
-        cluster._run_engine(None, events, "never", None, False)
+        cluster._run_engine(None, events, "never", None)
         return int(cluster.event_count)
 
     before = run(5000)

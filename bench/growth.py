@@ -86,14 +86,14 @@ def one_size(name: str, phase: str, nodes: int, wanted: float) -> None:
         config = make_config(seed=seed, initial_leader=leader)
         cluster = _core.Cluster(name, nodes, protocol.options, config, False)
         if leader is not None:
-            cluster._run_engine(1.0, 10 * nodes, "never", None, False)  # starts all nodes
+            cluster._run_engine(1.0, 10 * nodes, "never", None)  # starts all nodes
         if leader is not None and phase == "election":
             cluster.act({"action": "crash", "node": leader})
         first, events, ended = cluster.event_count, -1, False
         while cluster.event_count > events and not ended and took < longest:
             events = cluster.event_count
             start = time.process_time()
-            ended = cluster._run_engine(None, 5000, stop, None, False)
+            ended = cluster._run_engine(None, 5000, stop, None)
             took += time.process_time() - start
         done += cluster.event_count - first
         grown = max(grown, resident() - before)

@@ -24,6 +24,7 @@
 #   servers       real etcd, ZooKeeper and hashicorp/raft; the client under faults (etcd, Java, Go)
 #   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
 # Only by name:
+#   bindings      some Python tests, with the bindings under the same two sanitizers (gcc)
 #   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 #   windows       the wheel for Windows, with the fast Python tests under Wine (MinGW, Wine)
 #   pyodide       the fast Python tests in Pyodide, and JupyterLite (emscripten, node, Chromium)
@@ -37,9 +38,9 @@ export MPLBACKEND=agg
 
 quick=(cpp python tour lint)
 full=(seeds slow docs accuracy packaging mutants instructions macos browser wasm servers sanitize)
-by_name=(golden windows pyodide platforms)
+by_name=(bindings golden windows pyodide platforms)
 # A Mac has no valgrind, /proc, libFuzzer or gcc, and the cross compilers are Linux programs.
-linux_only=(instructions servers sanitize golden windows pyodide platforms)
+linux_only=(instructions servers sanitize bindings golden windows pyodide platforms)
 logs=build/logs
 
 # --- Steps that several groups share --------------------------------------------------------------
@@ -174,6 +175,31 @@ group_sanitize() {
     setup_clang
     build_sanitized
     ELECTIONLAB_FEW_SEEDS=1 run_ctest sanitize
+}
+
+# Only the bindings are compiled again, into a copy of the package.
+group_bindings() {
+    build_with_cpp_tests
+    setup_test_packages
+    local folder=$root/build/bindings flags=("-fsanitize=address,undefined" -fno-sanitize-recover=all)
+    local module includes
+    module=$(python -c 'from electionlab import _core; print(_core.__file__)')
+    read -ra includes <<<"$(python -m pybind11 --includes)"
+    rm -rf "$folder"
+    mkdir "$folder"
+    cp -r "${module%/*}" "$folder"
+    printf '%s\0' "$root"/build/test/CMakeFiles/_core.dir/Unity/*.cxx |
+        (cd "$folder" && xargs -0 -n 1 -P "$cores" g++ -std=c++20 -O0 -g1 -fPIC -fvisibility=hidden \
+            "${flags[@]}" "${includes[@]}" "-I$root"/{cpp,build/test/include} \
+            -DELECTIONLAB_VERSION="\"$(python -c 'import electionlab as e; print(e.__version__)')\"" -c)
+    g++ -shared "${flags[@]}" "$folder"/*.o build/test/libelectionlab{,_protocol}.a \
+        -o "$folder/electionlab/${module##*/}"
+    # Python does not link libstdc++, without which AddressSanitizer cannot intercept exceptions.
+    LD_PRELOAD="$(g++ -print-file-name=libasan.so) $(g++ -print-file-name=libstdc++.so)" \
+        ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=$folder \
+        python -m pytest -q --capture sys --timeout 1200 --timeout-method thread -m "not slow" \
+        tests/python/{cluster/test_bindings,model/test_user_invariants}.py \
+        tests/python/{protocols/test_timeout_policies,tools/test_raft/test_program}.py
 }
 
 group_golden() {

@@ -1,5 +1,6 @@
 // Python bindings for the model checker. The search releases the GIL unless the protocol is written
 // in Python.
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -66,19 +67,19 @@ class StateConverter {
 
 class BoundReport {
  public:
-    BoundReport(const py::object& protocol, std::int64_t nodes, const py::object& labels,
-                const py::dict& options, const py::dict& request, const py::object& node_type,
-                const std::vector<Named>& always, const std::vector<Named>& sometimes,
-                const std::optional<py::function>& progress, const std::optional<Named>& eventually,
-                const std::vector<Named>& between)
-        : converter_(std::make_shared<StateConverter>(node_type)) {
+    BoundReport(const Tracked& list, const py::object& protocol, std::int64_t nodes,
+                const py::object& labels, const py::dict& options, const py::dict& request,
+                const py::object& node_type, const std::vector<Named>& always,
+                const std::vector<Named>& sometimes, const std::optional<py::function>& progress,
+                const std::optional<Named>& eventually, const std::vector<Named>& between)
+        : converter_(std::make_shared<StateConverter>(node_type)), failure_(py::none(), list) {
         if (nodes < 1 || nodes > 64) {
             invalid("nodes", std::to_string(nodes), "the checker takes 1 to 64 nodes");
         }
         const auto members = static_cast<NodeId>(nodes);
         const ChosenProtocol own = choose_protocol(protocol);
         const CatalogEntry& entry = own.entry;
-        in_python_ = own.in_python != nullptr;
+        const bool in_python = static_cast<bool>(keep(own.references));
         const Description& description = entry.describe();
         const Value chosen = from_python(options, "options");
         const NodeLabels of_members = NodeLabels::from_value(from_python(labels, "nodes"), members);
@@ -99,28 +100,29 @@ class BoundReport {
         for (const auto& [title, function] : between) {
             read.space.between.push_back({title, step_predicate(function)});
         }
-        if (in_python_ || !always.empty() || !sometimes.empty() || !between.empty()) {
+        if (in_python || !always.empty() || !sometimes.empty() || !between.empty()) {
             // Use one thread, because the search calls Python code, which needs the GIL and so
             // cannot run in parallel.
             read.search.threads = 1;
         }
-        read.search.progress = [this, progress](const check::Progress& p) {
-            const py::gil_scoped_acquire acquire;
-            if (PyErr_CheckSignals() != 0) {
-                PyErr_Clear();
-                by_signal_ = true;
-                return false;
-            }
-            const Value::Dict counts{{"states", p.states},
-                                     {"transitions", p.transitions},
-                                     {"handler_calls", report_->space().handler_calls()},
-                                     {"comparisons", p.comparisons},
-                                     {"depth", p.depth},
-                                     {"frontier", p.frontier},
-                                     {"bytes", p.bytes},
-                                     {"seconds", p.seconds}};
-            return !progress || py::cast<bool>(py::bool_((*progress)(to_python(counts))));
-        };
+        read.search.progress =
+            [this, callback = progress ? keep(*progress) : py::handle()](const check::Progress& p) {
+                const py::gil_scoped_acquire acquire;
+                if (PyErr_CheckSignals() != 0) {
+                    PyErr_Clear();
+                    by_signal_ = true;
+                    return false;
+                }
+                const Value::Dict counts{{"states", p.states},
+                                         {"transitions", p.transitions},
+                                         {"handler_calls", report_->space().handler_calls()},
+                                         {"comparisons", p.comparisons},
+                                         {"depth", p.depth},
+                                         {"frontier", p.frontier},
+                                         {"bytes", p.bytes},
+                                         {"seconds", p.seconds}};
+                return !callback || py::cast<bool>(py::bool_(callback(to_python(counts))));
+            };
         read.rules.shifts = eventually.has_value();
         auto rules = make(read.rules);
         report_ = std::make_unique<check::Report>(std::move(rules), std::move(read));
@@ -129,7 +131,7 @@ class BoundReport {
             goal = {eventually->first, predicate(eventually->second)};
         }
         const auto explore = [&] { goal ? report_->run_eventually(*goal) : report_->run(); };
-        if (in_python_) {
+        if (in_python) {
             explore();
         } else {
             const py::gil_scoped_release release;
@@ -142,9 +144,12 @@ class BoundReport {
                 // Treat a KeyboardInterrupt as Ctrl-C. Python raises that exception if Ctrl-C is
                 // pressed while the progress callback or a predicate is running.
                 by_signal_ = by_signal_ || error.matches(PyExc_KeyboardInterrupt);
-                failure_ = error.value();
+                failure_.object = error.value();
+                // The engine's copy would hide the traceback's frames from the garbage collector.
+                const_cast<std::exception_ptr&>(failure) =
+                    std::make_exception_ptr(std::runtime_error("an exception in Python"));
             } catch (const std::exception& error) {
-                failure_ = py::str(error.what());
+                failure_.object = py::str(error.what());
             }
         }
     }
@@ -152,7 +157,7 @@ class BoundReport {
     [[nodiscard]] py::object result(bool liveness) const {
         py::dict all =
             labelled(liveness ? report_->liveness_value() : report_->to_value()).cast<py::dict>();
-        all["failure"] = failure_;
+        all["failure"] = failure_.object;
         all["by_signal"] = by_signal_;
         if (by_signal_) {
             all["interrupted"] = true;
@@ -191,48 +196,52 @@ class BoundReport {
     [[nodiscard]] py::object labelled(const Value& value) const {
         return to_python(value, report_->space().rules().labels());
     }
-    // Wraps a Python function in a `shared_ptr`, so that a thread can copy and destroy the pointer
-    // without holding the GIL. The deleter acquires the GIL itself.
-    static std::shared_ptr<py::function> hold(const py::function& function) {
-        return {new py::function(function), [](py::function* f) {
-                    const py::gil_scoped_acquire acquire;
-                    delete f;
-                }};
+    // Keeps an object as long as the report. A thread can copy the result without holding the GIL.
+    py::handle keep(const py::object& object) {
+        return kept_.emplace_back(object, failure_).object;
     }
     std::function<bool(const check::Space&, check::GlobalState, check::GlobalState)> step_predicate(
         const py::function& function) {
-        return [held = hold(function), converter = converter_](
+        return [held = keep(function), converter = converter_](
                    const check::Space& space, check::GlobalState before, check::GlobalState after) {
             const py::gil_scoped_acquire acquire;
-            return py::cast<bool>(py::bool_(
-                (*held)(converter->object(space, before), converter->object(space, after))));
+            return py::cast<bool>(
+                py::bool_(held(converter->object(space, before), converter->object(space, after))));
         };
     }
     std::function<bool(const check::Space&, check::GlobalState)> predicate(
         const py::function& function) {
-        return [held = hold(function), converter = converter_](const check::Space& space,
+        return [held = keep(function), converter = converter_](const check::Space& space,
                                                                check::GlobalState state) {
             const py::gil_scoped_acquire acquire;
-            return py::cast<bool>(py::bool_((*held)(converter->object(space, state))));
+            return py::cast<bool>(py::bool_(held(converter->object(space, state))));
         };
     }
 
     std::shared_ptr<StateConverter> converter_;
     std::unique_ptr<check::Report> report_;
-    bool in_python_ = false;
     bool by_signal_ = false;
-    py::object failure_ = py::none();
+    Tracked failure_;
+    std::deque<Tracked> kept_;
 };
+
+template <class... Arguments>
+Holder<BoundReport> make_report(Arguments... arguments) {
+    const References references;
+    return hold(std::make_unique<BoundReport>(references.list(), arguments...), references.object);
+}
 
 }  // namespace
 
 void bind_check(py::module_& m) {
-    py::class_<BoundReport>(m, "CheckReport",
-                            "The result of a finished check; see electionlab.check.")
-        .def(py::init<const py::object&, std::int64_t, const py::object&, const py::dict&,
-                      const py::dict&, const py::object&, const std::vector<Named>&,
-                      const std::vector<Named>&, const std::optional<py::function>&,
-                      const std::optional<Named>&, const std::vector<Named>&>(),
+    py::class_<BoundReport, Holder<BoundReport>>(
+        m, "CheckReport", py::custom_type_setup(report_references<BoundReport>),
+        "The result of a finished check; see electionlab.check.")
+        .def(py::init(
+                 &make_report<const py::object&, std::int64_t, const py::object&, const py::dict&,
+                              const py::dict&, const py::object&, const std::vector<Named>&,
+                              const std::vector<Named>&, const std::optional<py::function>&,
+                              const std::optional<Named>&, const std::vector<Named>&>),
              py::arg("protocol"), py::arg("nodes"), py::arg("labels"), py::arg("options"),
              py::arg("request"), py::arg("node_type"), py::arg("always"), py::arg("sometimes"),
              py::arg("progress"), py::arg("eventually") = py::none(),

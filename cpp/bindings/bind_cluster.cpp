@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include <pybind11/critical_section.h>
 #include <pybind11/functional.h>
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
@@ -40,8 +41,8 @@ py::object event_object(const Event& event, const Cluster& cluster) {
         py::return_value_policy::take_ownership, {}, type, nullptr, nullptr));
 }
 
-std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
-                              const py::dict& options, const py::dict& config, bool record) {
+Holder<Cluster> make(const py::object& protocol, std::int64_t nodes, const py::dict& options,
+                     const py::dict& config, bool record) {
     const NodeId limit = choose_protocol(protocol).entry.describe().about.max_nodes;
     if (nodes < 1 || nodes > limit) {
         invalid("nodes", std::to_string(nodes),
@@ -50,7 +51,7 @@ std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
     const auto members = static_cast<NodeId>(nodes);
     const Value setup = from_python(config, "config");
     const ProtocolWithOptions own = choose_protocol(protocol, members, options, setup);
-    return own.entry.make_cluster(own.options, members, setup, record);
+    return hold(own.entry.make_cluster(own.options, members, setup, record), own.references);
 }
 
 Action read_action(const Cluster& cluster, const py::dict& action) {
@@ -100,9 +101,9 @@ NewLeader new_leader_of(const Awaited& wanted) {
 
 // Runs the cluster in short batches, so that Python can handle Ctrl-C between them. The GIL is
 // normally released during a batch. It stays held if there is a `watch` callback or if the
-// protocol is written in Python.
+// protocol or its timeout policy is written in Python.
 bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_steps,
-         const std::string& stop, const std::optional<py::function>& watch, bool in_python,
+         const std::string& stop, const std::optional<py::function>& watch,
          const std::optional<py::dict>& condition, const std::optional<Awaited>& new_leader) {
     const Instant until = until_ms ? instant_of(*until_ms, "until") : Instant::never();
     const StopWhen when = stop_of(stop);
@@ -112,8 +113,9 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
     std::function<bool(const Event&)> watcher;
     if (watch) {
         watcher = [&](const Event& event) {
-            const ClusterGuard between(cluster, Cluster::Use::between_events);
-            return py::cast<bool>(py::bool_((*watch)(event_object(event, cluster))));
+            return between_events(cluster, [&] {
+                return py::cast<bool>(py::bool_((*watch)(event_object(event, cluster))));
+            });
         };
     }
     Condition wanted;
@@ -133,6 +135,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         };
     }
     BatchSizer batches;
+    const bool in_python = static_cast<bool>(python_side(cluster).references);
     LivelockGuard livelock(cluster.actors());
     while (max_steps > 0) {
         const std::int64_t before = cluster.steps();
@@ -163,7 +166,8 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
 // Returns a copy of the cluster. The copy has the same Python class as the original. It is created
 // with `__new__`, so `__init__` does not run.
 py::object forked(const py::object& cluster) {
-    auto copy = cluster.cast<const Cluster&>().fork();
+    const auto& original = cluster.cast<const Cluster&>();
+    auto copy = hold(original.fork(), python_side(original).references);
     PyTypeObject* const type = Py_TYPE(cluster.ptr());
     const auto made =
         py::reinterpret_steal<py::object>(type->tp_new(type, py::tuple().ptr(), nullptr));
@@ -173,8 +177,8 @@ py::object forked(const py::object& cluster) {
     static const py::detail::type_info* const info = py::detail::get_type_info(typeid(Cluster));
     auto* const object = reinterpret_cast<py::detail::instance*>(made.ptr());
     auto place = object->get_value_and_holder(info);
-    place.value_ptr() = copy.release();
-    info->init_instance(object, nullptr);
+    place.value_ptr() = copy.get();
+    info->init_instance(object, &copy);
     return made;
 }
 
@@ -199,8 +203,7 @@ void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::i
     const ClusterGuard guard(cluster);
     BatchSizer batches;
     cluster.replay(entries, last, Instant{end_ns}, [&] {
-        const ClusterGuard between_events(cluster, Cluster::Use::between_events);
-        return next_batch(batches, between);
+        return between_events(cluster, [&] { return next_batch(batches, between); });
     });
 }
 
@@ -227,8 +230,8 @@ void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* m
 }  // namespace
 
 void bind_cluster(py::module_& m) {
-    py::class_<Cluster> cluster(
-        m, "Cluster",
+    py::class_<Cluster, Holder<Cluster>> cluster(
+        m, "Cluster", py::custom_type_setup(report_references<Cluster>),
         "A simulated cluster of any protocol. The class electionlab.Cluster adds "
         "checks and conveniences; use that one.");
     cluster
@@ -261,7 +264,7 @@ void bind_cluster(py::module_& m) {
             "step(self) -> electionlab._core.Event | None\n\nRuns the next event.\n\n"
             "Returns:\n    The event, or None if no events are left.")
         .def("_run_engine", &run, py::arg("until_ms"), py::arg("max_steps"), py::arg("stop"),
-             py::arg("watch"), py::arg("in_python"), py::arg("condition") = py::none(),
+             py::arg("watch"), py::arg("condition") = py::none(),
              py::arg("new_leader") = py::none(), "See electionlab.Cluster.run.")
         .def(
             "_settle_step",
@@ -333,6 +336,24 @@ void bind_cluster(py::module_& m) {
                 return to_python(c.node(check_node(c, node)), c.labels());
             },
             py::arg("node"), "A node's state as a dictionary of its fields.")
+        .def(
+            "_find_label",
+            [](const Cluster& c, const py::object& node) {
+                return to_python(c.labels().label(check_node(c, node)));
+            },
+            py::arg("node"), "The label of a node.")
+        .def(
+            "_complete_before_change",
+            [](const Cluster& c, const py::object& snapshot) {
+                py::list& all = python_side(c).snapshots;
+                const py::scoped_critical_section lock(all);
+                while (!all.empty() && all[all.size() - 1]().is_none()) {
+                    all.attr("pop")();
+                }
+                all.append(py::weakref(py::handle(snapshot)));
+            },
+            py::arg("snapshot"),
+            "Calls `snapshot._complete` before the next change, if the snapshot still exists.")
         .def(
             "_shown",
             [](const Cluster& c, const py::object& node) {

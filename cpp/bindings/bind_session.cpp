@@ -14,13 +14,18 @@
 
 namespace py = pybind11;
 
+// pybind11's smart holders need a deleter that can be copied, which a `Holder` does not have.
+template <>
+struct py::detail::move_only_holder_caster_unique_ptr_with_smart_holder_support_enabled<
+    electionlab::debugger::Session> : std::false_type {};
+
 namespace electionlab::bindings {
 namespace {
 
 // Returns a shared pointer to the C++ cluster inside the Python object `cluster`. The pointer keeps
 // that Python object alive.
-std::shared_ptr<Cluster> shared_cluster(const py::object& cluster) {
-    return {std::make_shared<py::object>(cluster), &cluster.cast<Cluster&>()};
+std::shared_ptr<Cluster> shared_cluster(const py::object& cluster, const Tracked& list) {
+    return {std::make_shared<Tracked>(cluster, list), &cluster.cast<Cluster&>()};
 }
 
 py::object object_of(Cluster& cluster) {
@@ -28,18 +33,22 @@ py::object object_of(Cluster& cluster) {
 }
 
 auto make_session(const py::object& first, const py::dict& options) {
+    const References references;
+    const Tracked& list = references.list();
     debugger::Host host;
-    host.fork = [](Cluster& cluster) {
-        const ClusterGuard between(cluster, Cluster::Use::between_events);
-        return shared_cluster(object_of(cluster).attr("fork")());
+    host.fork = [&list](Cluster& cluster) {
+        return between_events(
+            cluster, [&] { return shared_cluster(object_of(cluster).attr("fork")(), list); });
     };
     host.observe = [](Cluster& cluster, const Event& event) {
-        const ClusterGuard between(cluster, Cluster::Use::between_events);
-        object_of(cluster).attr("_notify")(
-            BoundEvent{event, &cluster.description(), cluster.labels()});
+        between_events(cluster, [&] {
+            return object_of(cluster).attr("_notify")(
+                BoundEvent{event, &cluster.description(), cluster.labels()});
+        });
     };
-    return std::make_unique<debugger::Session>(shared_cluster(first),
-                                               from_python(options, "options"), std::move(host));
+    return hold(std::make_unique<debugger::Session>(
+                    shared_cluster(first, list), from_python(options, "options"), std::move(host)),
+                references.object);
 }
 
 py::object answer_request(debugger::Session& session, const py::dict& request) {
@@ -48,6 +57,7 @@ py::object answer_request(debugger::Session& session, const py::dict& request) {
         if (branch.cluster->use != Cluster::Use::idle) {
             invalid("cluster", "a running cluster", "must finish its run first");
         }
+        complete_snapshots(*branch.cluster);
     }
     const ClusterGuard guard(*session.branch().cluster);
     return to_python(session.answer(given));
@@ -57,8 +67,13 @@ py::object answer_request(debugger::Session& session, const py::dict& request) {
 
 void bind_session(py::module_& m) {
     using debugger::Session;
-    py::class_<Session>(m, "Session", py::custom_type_setup(forbid_construction),
-                        "The debugger's session. Use electionlab.debugger.Session instead.")
+    const auto setup = [](PyHeapTypeObject* type) {
+        forbid_construction(type);
+        report_references<Session>(type);
+    };
+    py::class_<Session, Holder<Session>>(
+        m, "Session", py::custom_type_setup(setup),
+        "The debugger's session. Use electionlab.debugger.Session instead.")
         .def("answer", &answer_request, py::arg("request"), "Carries out a request of the page.")
         .def_property_readonly("current", &Session::current, "The index of the current branch.")
         .def(

@@ -46,6 +46,8 @@ void bind_values(py::module_& m) {
         },
         py::arg("labels"), py::arg("services"),
         "Raises ValueError if the members' labels are invalid.");
+    m.def("check_size", &check_size, py::arg("value"), py::arg("name"),
+          "Raises ValueError if nested lists, tuples and dicts are too large to write out.");
     m.def(
         "closest",
         [](const std::string& given, const std::vector<std::string>& names) {

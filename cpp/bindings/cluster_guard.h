@@ -9,7 +9,30 @@
 #include "electionlab/core/errors.h"
 #include "electionlab/sim/cluster.h"
 
+#include "references.h"
+
 namespace electionlab {
+
+inline bindings::PythonSide& python_side(const Cluster& cluster) {
+    static const auto* const type = pybind11::detail::get_type_info(typeid(Cluster));
+    const pybind11::handle self = pybind11::detail::get_object_handle(&cluster, type);
+    EL_ASSERT(self.ptr() != nullptr);
+    return *bindings::holder_in<bindings::Holder<Cluster>>(self.ptr())->get_deleter().side;
+}
+
+// A snapshot reads the cluster only on demand. Those that still exist must do so before it changes.
+inline void complete_snapshots(const Cluster& cluster) {
+    pybind11::list& snapshots = python_side(cluster).snapshots;
+    if (snapshots.empty()) {
+        return;
+    }
+    for (std::size_t i = 0; i < snapshots.size(); ++i) {
+        if (const pybind11::object snapshot = snapshots[i](); !snapshot.is_none()) {
+            snapshot.attr("_complete")();
+        }
+    }
+    snapshots.clear();
+}
 
 // Marks a cluster as in use for the duration of a call. The cluster's state is inconsistent during
 // an event, so other threads and the protocol's own handlers must not access it. Observer callbacks
@@ -29,15 +52,17 @@ class ClusterGuard {
 
  private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
+        if (use == Cluster::Use::inside_event) {
+            complete_snapshots(cluster);
+        }
 #ifdef Py_GIL_DISABLED
-        // Check under a lock that the cluster is not in use. `type_caster::load` below has already
-        // checked this, but without the GIL two threads can pass that check at the same time.
         static std::mutex claims;
         const std::scoped_lock lock(claims);
+#endif
+        // `type_caster::load` below has checked this, but another thread may have run since.
         if (use == Cluster::Use::inside_event && cluster.use == use) {
             refuse();
         }
-#endif
         // Python may switch threads during a callback. Another thread may then read the cluster,
         // but must not change it, because the guards of two threads would not end in reverse order.
         if (cluster.use == Cluster::Use::between_events &&
@@ -53,6 +78,14 @@ class ClusterGuard {
     Cluster& cluster_;
     Cluster::Use before_;
 };
+
+// Runs a callback that may use a running cluster, and returns its result.
+auto between_events(Cluster& cluster, const auto& callback) {
+    const ClusterGuard guard(cluster, Cluster::Use::between_events);
+    auto result = callback();
+    complete_snapshots(cluster);
+    return result;
+}
 
 }  // namespace electionlab
 

@@ -1,5 +1,7 @@
 #include "convert.h"
 
+#include <unordered_map>
+
 #include "electionlab/core/errors.h"
 
 namespace py = pybind11;
@@ -63,10 +65,58 @@ std::string text_of(py::handle object, const std::string& name) {
     return {text, static_cast<std::size_t>(size)};
 }
 
-Value convert(py::handle object, const std::string& name, int depth) {
+void check_depth(int depth, const std::string& name) {
     if (depth > max_depth) {
         invalid(name, "...", "must not be nested deeper than " + std::to_string(max_depth));
     }
+}
+
+// Counts the values in an object, but visits each container only once. Only repetitions are
+// limited, because all other values already fit in memory.
+struct SizeCheck {
+    static constexpr std::size_t max_repeated = 20'000'000;
+
+    const std::string& name;
+    std::unordered_map<PyObject*, std::size_t> sizes{};
+    std::size_t repeated = 0;
+
+    // `key` is the nearest key of a dict above `object`, or null.
+    std::size_t count(PyObject* object, PyObject* key, int depth) {
+        const bool is_sequence = PyList_Check(object) || PyTuple_Check(object);
+        if (!is_sequence && !PyDict_Check(object)) {
+            return 1;
+        }
+        const auto place = [&] { return key != nullptr ? text_of(key, name) : name; };
+        if (depth > max_depth) {
+            check_depth(depth, place());
+        }
+        if (const auto known = sizes.find(object); known != sizes.end()) {
+            if ((repeated += known->second) > max_repeated) {
+                invalid(place(), "...",
+                        "must not repeat more than " + std::to_string(max_repeated) +
+                            " values by holding the same list or dict many times");
+            }
+            return known->second;
+        }
+        std::size_t size = 1;
+        if (is_sequence) {
+            for (Py_ssize_t i = 0; i < PySequence_Fast_GET_SIZE(object); ++i) {
+                size += count(PySequence_Fast_GET_ITEM(object, i), key, depth + 1);
+            }
+        } else {
+            for (const auto& [own, item] : py::reinterpret_borrow<py::dict>(object)) {
+                size += count(item.ptr(), PyUnicode_Check(own.ptr()) ? own.ptr() : key, depth + 1);
+            }
+        }
+        if (depth > 0 && Py_REFCNT(object) > 1) {
+            sizes.emplace(object, size);
+        }
+        return size;
+    }
+};
+
+Value convert(py::handle object, const std::string& name, int depth) {
+    check_depth(depth, name);
     if (object.is_none()) {
         return {};
     }
@@ -111,7 +161,9 @@ Value convert(py::handle object, const std::string& name, int depth) {
         return convert(object.attr("_node_label")(), name, depth + 1);
     }
     if (py::hasattr(object, "tolist")) {  // NumPy scalars and arrays
-        return convert(object.attr("tolist")(), name, depth + 1);
+        const py::object items = object.attr("tolist")();
+        check_size(items, name);
+        return convert(items, name, depth + 1);
     }
     if (py::hasattr(object, "total_seconds")) {
         invalid(name, py::repr(object),
@@ -122,6 +174,13 @@ Value convert(py::handle object, const std::string& name, int depth) {
 
 }  // namespace
 
-Value from_python(py::handle object, const std::string& name) { return convert(object, name, 0); }
+void check_size(py::handle object, const std::string& name) {
+    SizeCheck{name}.count(object.ptr(), nullptr, 0);
+}
+
+Value from_python(py::handle object, const std::string& name) {
+    check_size(object, name);
+    return convert(object, name, 0);
+}
 
 }  // namespace electionlab::bindings

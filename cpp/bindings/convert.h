@@ -25,6 +25,10 @@ pybind11::object to_python(const Value& value, const NodeLabels& labels);
 /// mentions `name`.
 Value from_python(pybind11::handle object, const std::string& name);
 
+/// Throws `InvalidArgument` if writing `object` out in full would take too long, because it is
+/// nested too deeply or holds the same lists again and again. `from_python` includes this check.
+void check_size(pybind11::handle object, const std::string& name);
+
 /// Returns a read-only NumPy array that points at `data` without copying it. The array holds a
 /// reference to `owner`, which keeps the memory alive.
 template <class T>

@@ -2,6 +2,7 @@
 // its messages. A subclass adds the nodes' states and the handlers.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,19 +22,39 @@ namespace electionlab::bindings {
 // attributes of its Python object, so this struct holds that object.
 struct PythonOptions {
     std::shared_ptr<const AnyProtocol> keeps_alive;
-    pybind11::object protocol;
+    Tracked protocol;
 };
 inline const pybind11::object& object_of(const void* options) {
-    return static_cast<const PythonOptions*>(options)->protocol;
+    return static_cast<const PythonOptions*>(options)->protocol.object;
 }
 inline const pybind11::object& object_of(const ContextBase& context) {
-    return static_cast<const Context<PythonOptions>&>(context).options.protocol;
+    return static_cast<const Context<PythonOptions>&>(context).options.protocol.object;
 }
+
+// A `Note` only points to its text, so this buffer owns the texts that are made at run time.
+class PythonEffects final : public EffectBuffer {
+ public:
+    PythonEffects() : EffectBuffer(value_type<PythonMessage>()) {}
+
+    void send(NodeId to, const PythonMessage& message) {
+        ::new (next_message()) PythonMessage(message);
+        sent(to, static_cast<std::uint32_t>(message.kind));
+    }
+    void note_text(const std::string& text) {
+        if (notes().empty()) {
+            texts_.clear();
+        }
+        note(Note::unchecked(texts_.emplace_back(free_text_format(text)).c_str()));
+    }
+
+ private:
+    std::deque<std::string> texts_;
+};
 
 class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this<DeclaredInPython> {
  public:
-    DeclaredInPython(const pybind11::object& protocol, const ValueType& disk,
-                     const ValueType& memory, std::size_t memory_at);
+    DeclaredInPython(const Tracked& protocol, const ValueType& disk, const ValueType& memory,
+                     std::size_t memory_at);
 
     const Description& describe() const override { return *description_; }
     std::vector<ActorKind> actors(const void*, NodeId) const override { return actors_; }
@@ -46,7 +67,8 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
     std::shared_ptr<const void> read_options(const Value& given, NodeId) const override {
         const pybind11::object own =
             given.keys().empty() ? protocol_ : protocol_.attr("_for_node")(to_python(given));
-        return std::make_shared<const PythonOptions>(PythonOptions{shared_from_this(), own});
+        return std::make_shared<const PythonOptions>(
+            PythonOptions{shared_from_this(), {own, tracked_}});
     }
     Value options_to_value(const void*) const override { return Value::Dict{}; }
     std::vector<std::string> option_warnings(const void*) const override { return {}; }
@@ -70,11 +92,11 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
         return *::new (at) Context<PythonOptions>(*static_cast<const PythonOptions*>(own), base);
     }
     std::unique_ptr<EffectBuffer> make_effects() const override {
-        return std::make_unique<Effects<PythonMessage>>();
+        return std::make_unique<PythonEffects>();
     }
     void make_message(void* message, std::size_t kind, const Value& fields) const override {
         *static_cast<PythonMessage*>(message) = {static_cast<std::int32_t>(kind),
-                                                 Object(to_python(fields))};
+                                                 Object(to_python(fields), tracked_)};
     }
     std::uint64_t broken_invariants(const void*, const View&, const void*,
                                     const View&) const override {
@@ -95,7 +117,8 @@ class DeclaredInPython : public AnyProtocol, public std::enable_shared_from_this
     std::int64_t draw_range(const void*, NodeId) const override { return 0; }
 
  protected:
-    pybind11::object protocol_;
+    Tracked tracked_;
+    const pybind11::object& protocol_ = tracked_.object;
 
  private:
     const Description* description_;

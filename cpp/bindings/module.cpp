@@ -1,5 +1,7 @@
 #include "module.h"
 
+#include "references.h"
+
 namespace py = pybind11;
 
 // The module does not rely on the GIL, so importing it in a free-threaded Python leaves the GIL
@@ -8,6 +10,7 @@ PYBIND11_MODULE(_core, m, py::mod_gil_not_used()) {
     namespace b = electionlab::bindings;
     m.doc() = "The C++ engine of electionlab; use it through the package electionlab.";
     m.attr("__version__") = ELECTIONLAB_VERSION;
+    b::bind_references(m);
     b::bind_catalog(m);
     b::bind_check(m);
     b::bind_trace(m);

@@ -67,15 +67,18 @@ class Copier {
         return is_record(value) ? copy_record(value, depth) : py::object();
     }
     static bool is_record(PyObject* value) {
-        static auto* const known = new py::dict;  // caches the answer for each type
+        // The cache has weak keys, because the methods of a class may refer to a cluster.
+        static auto* const known = new py::dict;
         auto* const type = reinterpret_cast<PyObject*>(Py_TYPE(value));
-        PyObject* const found = PyDict_GetItemWithError(known->ptr(), type);
+        PyObject* const found =
+            PyDict_GetItemWithError(known->ptr(), py::weakref(py::handle(type)).ptr());
         if (found != nullptr) {
             return found == Py_True;
         }
         const py::object answer = py::module_::import("electionlab.model.user_protocol")
                                       .attr("is_record")(py::handle(type));
-        (*known)[py::handle(type)] = answer;
+        const py::object forget = known->attr("pop");
+        (*known)[py::weakref(py::handle(type), forget)] = answer;
         return answer.ptr() == Py_True;
     }
     py::object copy_record(PyObject* value, int depth) {

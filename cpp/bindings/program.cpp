@@ -93,7 +93,7 @@ struct ProgramState {
 
 // What all nodes of a program share.
 struct SharedByNodes {
-    py::object replicas;
+    Tracked replicas;
     StepRecord& record;
     const Description& description;
     py::tuple kinds;  // of messages; the last stands for all others
@@ -109,9 +109,7 @@ class ProgramNode {
           disk_(state_.disk),
           m_(state_.memory),
           context_(context),
-          effects_(static_cast<Effects<PythonMessage>&>(effects)) {
-        notes().clear();
-    }
+          effects_(static_cast<PythonEffects&>(effects)) {}
 
     View start(const py::object& program) {
         m_ = {};
@@ -165,15 +163,6 @@ class ProgramNode {
     }
 
  private:
-    // The effects only point to the text of a note, and the trace copies it before the next event.
-    static std::deque<std::string>& notes() {
-        static thread_local std::deque<std::string> texts;
-        return texts;
-    }
-    void note(const std::string& text) {
-        effects_.note(Note::unchecked(notes().emplace_back(free_text_format(text)).c_str()));
-    }
-
     [[nodiscard]] double node_ms() const { return context_.clock.to_ms(); }
     // Advances the program's clock to the node's, unless it moves only in ticks.
     double now_ms() {
@@ -221,14 +210,15 @@ class ProgramNode {
         if (m_.step.object && py::bool_(attribute(before, names_.crash))) {
             return false;
         }
-        const py::object step = shared_.record.step(shared_.replicas, context_.self, before, input);
+        const py::object step =
+            shared_.record.step(shared_.replicas.object, context_.self, before, input);
         m_.step.object = step;
         if (const py::str crash = attribute(step, names_.crash); py::len(crash) > 0) {
             m_.role = Role::follower;
             m_.leader = no_node;
             m_.wake_ms.reset();
             const std::string text = crash;
-            note(text.substr(0, text.find('\n')));
+            effects_.note_text(text.substr(0, text.find('\n')));
             return false;
         }
         const py::object answer = attribute(step, names_.answer);
@@ -301,7 +291,7 @@ class ProgramNode {
     void apply(py::handle entry) {
         m_.last_applied = item(entry, names_.index).cast<std::int64_t>();
         const std::string value = py::str("{!r:.40}").format(item(entry, names_.value));
-        note("applies " + value + " at index " + std::to_string(m_.last_applied));
+        effects_.note_text("applies " + value + " at index " + std::to_string(m_.last_applied));
     }
 
     // The engine names the kind of a message, so only an unknown kind stays among its fields.
@@ -316,8 +306,9 @@ class ProgramNode {
         if (kinds[kind].name == name) {
             PyDict_DelItem(fields.ptr(), names_.kind.ptr());
         }
-        effects_.send(item(sent, names_.to).cast<NodeId>(),
-                      PythonMessage{static_cast<std::int32_t>(kind), Object(fields)});
+        effects_.send(
+            item(sent, names_.to).cast<NodeId>(),
+            PythonMessage{static_cast<std::int32_t>(kind), Object(fields, shared_.replicas)});
     }
 
     const ProgramNames& names_ = program_names();
@@ -326,16 +317,18 @@ class ProgramNode {
     ProgramDisk disk_;
     ProgramMemory m_;
     const ContextBase& context_;
-    Effects<PythonMessage>& effects_;
+    PythonEffects& effects_;
 };
 
 class ProgramProtocol final : public DeclaredInPython {
  public:
-    explicit ProgramProtocol(const py::object& program)
+    explicit ProgramProtocol(const Tracked& program)
         : DeclaredInPython(program, value_type<ProgramDisk>(), value_type<ProgramMemory>(),
                            offsetof(ProgramState, memory)),
-          shared_{program.attr("_replicas"), program.attr("_replicas").cast<StepRecord&>(),
-                  describe(), program.attr("messages")},
+          shared_{{protocol_.attr("_replicas"), program},
+                  protocol_.attr("_replicas").cast<StepRecord&>(),
+                  describe(),
+                  protocol_.attr("messages")},
           history_class_(py::module_::import("electionlab.tools.test_raft.steps").attr("History")) {
     }
 
@@ -404,7 +397,7 @@ class ProgramProtocol final : public DeclaredInPython {
                 call(protocol_, names._judge_last_step, history);
             }
         }
-        variable = std::make_shared<const py::object>(history);
+        variable = std::make_shared<const Tracked>(history, tracked_);
     }
     std::uint64_t broken_properties(const void*, const AllStates& states, std::span<const View>,
                                     NodeId) const override {
@@ -429,7 +422,7 @@ class ProgramProtocol final : public DeclaredInPython {
 
 }  // namespace
 
-std::shared_ptr<const AnyProtocol> make_program(const py::object& program) {
+std::shared_ptr<const AnyProtocol> make_program(const Tracked& program) {
     return std::make_shared<const ProgramProtocol>(program);
 }
 

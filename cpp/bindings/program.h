@@ -20,11 +20,12 @@
 #include "electionlab/node/any_protocol.h"
 
 #include "python_calls.h"
+#include "references.h"
 
 namespace electionlab::bindings {
 
 /// Returns the protocol for an `electionlab.Program`.
-std::shared_ptr<const AnyProtocol> make_program(const pybind11::object& program);
+std::shared_ptr<const AnyProtocol> make_program(const Tracked& program);
 
 /// Answers requests from the record of earlier steps, and asks the program for new ones. The steps
 /// are objects of the Python class `Step`. The Python class `Replicas` derives from this one.

@@ -14,6 +14,7 @@
 
 #include "module.h"
 #include "plain_copy.h"
+#include "python_calls.h"
 
 namespace py = pybind11;
 
@@ -24,18 +25,9 @@ py::object policy_function(const char* name) {
     return py::module_::import("electionlab.model.timeout_policy").attr(name);
 }
 
-py::object new_reference(PyObject* result) {
-    if (result == nullptr) {
-        throw py::error_already_set();
-    }
-    return py::reinterpret_steal<py::object>(result);
-}
-
 // A node's state in a Python policy. It is null until the policy is first called for the node.
 // Copies of a simulation share the object until one of them calls the policy.
-struct PolicyState {
-    py::object object;
-
+struct PolicyState : Tracked {
     [[nodiscard]] EL_SMALL Value to_value() const {
         return object ? from_python(policy_function("shown_state")(object), "state") : Value();
     }
@@ -74,7 +66,7 @@ PyTypeObject* waiting_type = nullptr;
 // Makes a struct sequence, which takes over the new references in `fields`.
 template <std::size_t size>
 py::object record_of(PyTypeObject* type, PyObject* const (&fields)[size]) {
-    py::object record = new_reference(PyStructSequence_New(type));
+    py::object record = owned(PyStructSequence_New(type));
     for (std::size_t i = 0; i < size; ++i) {
         PyStructSequence_SET_ITEM(record.ptr(), static_cast<Py_ssize_t>(i), fields[i]);
     }
@@ -88,7 +80,7 @@ template <class Enum>
 std::vector<py::object> interned_names_of() {
     std::vector<py::object> names;
     for (const std::string_view name : detail::value_names<Enum>) {
-        names.push_back(new_reference(PyUnicode_InternFromString(std::string(name).c_str())));
+        names.push_back(interned(std::string(name).c_str()));
     }
     return names;
 }
@@ -96,11 +88,12 @@ std::vector<py::object> interned_names_of() {
 class PythonPolicy final : public AnyTimeoutPolicy {
  public:
     // `methods` is the result of `TimeoutPolicy._methods`.
-    EL_SMALL PythonPolicy(const py::tuple& methods, NodeId nodes, const NodeLabels& labels)
+    EL_SMALL PythonPolicy(const py::tuple& methods, NodeId nodes, const NodeLabels& labels,
+                          const Tracked& list)
         : AnyTimeoutPolicy(value_type<PolicyState>(), {!methods[1].is_none(), true, true, true}),
-          initial_(methods[0]),
-          observe_(methods[1]),
-          timeout_(methods[2]) {
+          initial_(methods[0], list),
+          observe_(methods[1], list),
+          timeout_(methods[2], list) {
         for (NodeId node = no_node; node <= nodes; ++node) {
             labels_.push_back(to_python(labels.label(node)));
         }
@@ -122,7 +115,7 @@ class PythonPolicy final : public AnyTimeoutPolicy {
     }
 
     bool timeout(void* state, const WaitingNode& node, TimerSpec& timer) const override {
-        if (timeout_.is_none()) {
+        if (timeout_.object.is_none()) {
             return false;
         }
         const py::object result =
@@ -188,21 +181,19 @@ class PythonPolicy final : public AnyTimeoutPolicy {
         return timer;
     }
 
-    py::object call(const py::object& method, void* state, const py::object& record) const {
-        py::object& own = static_cast<PolicyState*>(state)->object;
-        if (!own || Py_REFCNT(own.ptr()) > 1) {
-            const py::object& shared = own ? own : initial_;
-            py::object copy = copy_plain(shared);
-            own = copy ? std::move(copy) : policy_function("copied_state")(shared);
+    py::object call(const Tracked& method, void* state, const py::object& record) const {
+        Tracked& own = *static_cast<PolicyState*>(state);
+        if (!own.object || Py_REFCNT(own.object.ptr()) > 1) {
+            const py::object& shared = own.object ? own.object : initial_.object;
+            const py::object copy = copy_plain(shared);
+            own = Tracked(copy ? copy : policy_function("copied_state")(shared), initial_);
         }
-        PyObject* arguments[] = {nullptr, own.ptr(), record.ptr()};
-        return new_reference(PyObject_Vectorcall(method.ptr(), arguments + 1,
-                                                 2 | PY_VECTORCALL_ARGUMENTS_OFFSET, nullptr));
+        return call_function(method.object, own.object, record);
     }
 
-    py::object initial_;
-    py::object observe_;
-    py::object timeout_;
+    Tracked initial_;
+    Tracked observe_;
+    Tracked timeout_;
     std::vector<py::object> labels_;  // by id, so the first is None
     std::vector<py::object> kinds_ = interned_names_of<Seen::Kind>();
     std::vector<py::object> roles_ = interned_names_of<RaftRole>();
@@ -217,8 +208,8 @@ class PythonPolicy final : public AnyTimeoutPolicy {
 EL_SMALL ProtocolWithOptions choose_protocol(const py::object& protocol, NodeId nodes,
                                              const py::dict& options, const Value& config) {
     const ChosenProtocol chosen = choose_protocol(protocol);
-    if (chosen.in_python) {
-        return {CatalogEntry(chosen.in_python), from_python(options, "options"), true};
+    if (chosen.references) {
+        return {chosen.entry, from_python(options, "options"), chosen.references};
     }
     const py::object given = options.attr("get")("timeout_policy");
     if (!py::hasattr(given, "_methods")) {
@@ -228,14 +219,18 @@ EL_SMALL ProtocolWithOptions choose_protocol(const py::object& protocol, NodeId 
     plain["timeout_policy"] = given.attr("drawn");
     const auto build = given.attr("_build").cast<std::string>();
     std::shared_ptr<const AnyTimeoutPolicy> policy;
+    py::object references;
     if (build.empty()) {
+        const References made;
+        references = made.object;
         policy = std::make_shared<PythonPolicy>(given.attr("_methods")(), nodes,
-                                                NodeLabels::from_value(config["labels"], nodes));
+                                                NodeLabels::from_value(config["labels"], nodes),
+                                                made.list());
     } else {
         policy = make_loaded_policy(build, from_python(given.attr("_parameters")(), "parameters"));
     }
     return {CatalogEntry(chosen.entry.protocol(nodes).with_timeout_policy(policy)),
-            from_python(plain, "options"), build.empty()};
+            from_python(plain, "options"), references};
 }
 
 EL_SMALL void bind_policy(py::module_& m) {

@@ -11,8 +11,8 @@ namespace electionlab::bindings {
 struct ProtocolWithOptions {
     CatalogEntry entry;
     Value options;
-    /// Whether running the protocol calls Python, so that the caller must hold the GIL.
-    bool in_python = false;
+    /// Its `References` if the protocol calls Python and thus needs the GIL, and null otherwise.
+    pybind11::object references{};
 };
 
 /// Like `choose_protocol`, but the option `timeout_policy` may be an `electionlab.TimeoutPolicy`.

@@ -17,6 +17,7 @@
 #include "electionlab/sim/cluster.h"
 
 #include "convert.h"
+#include "references.h"
 
 namespace electionlab::bindings {
 
@@ -25,17 +26,17 @@ namespace electionlab::bindings {
 class Object {
  public:
     Object() = default;
-    explicit Object(pybind11::object object) : object_(std::move(object)) {}
+    Object(pybind11::object object, const Tracked& list) : held_(std::move(object), list) {}
 
     [[nodiscard]] pybind11::object get() const {
-        return object_ ? object_ : pybind11::object(pybind11::none());
+        return held_.object ? held_.object : pybind11::object(pybind11::none());
     }
     [[nodiscard]] Value to_value() const;
     [[nodiscard]] std::uint64_t hash() const;
     friend bool operator==(const Object& a, const Object& b) { return a.get().equal(b.get()); }
 
  private:
-    pybind11::object object_;
+    Tracked held_;
 };
 
 struct PythonMessage {
@@ -49,10 +50,9 @@ struct PythonMessage {
 
 /// The protocol that a caller selected, either by its name or as a Python object.
 struct ChosenProtocol {
-    /// Owns the protocol if it is written in Python, and is null otherwise. The clusters and sweeps
-    /// that run the protocol share this ownership.
-    std::shared_ptr<const AnyProtocol> in_python;
     CatalogEntry entry;
+    /// The `References` of a protocol that is written in Python, and null for any other.
+    pybind11::object references{};
 };
 
 /// Returns copies of a Python protocol's node state, under the keys "disk", "durable" and "memory".

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import html
+import threading
 from collections.abc import Iterable, Iterator, Mapping
+from numbers import Integral
 from typing import TYPE_CHECKING, Any, Literal
 
 from electionlab._core import Event
@@ -12,7 +15,15 @@ from electionlab._util.attributes import no_attribute
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label
 from electionlab._util.validation import Named, meant, no_such, warn_direct_caller
+from electionlab.cluster.no_effect import not_started
 from electionlab.model.node_state import EPOCH_WORDS, state_fields
+from electionlab.protocols import catalog
+
+if TYPE_CHECKING:
+    from electionlab.cluster.cluster import Cluster
+
+# Held while a snapshot reads its cluster, so that a thread that wants to change the cluster waits.
+_READING = threading.RLock()
 
 
 def _no_attribute(owner: object, name: str, epoch_word: str, more: Iterable[str] = ()) -> Exception:
@@ -160,12 +171,36 @@ class Node:
     durable: Any
     memory: Any
     timers_due_ms: dict[str, float]
-    log: list[LogEntry] | None = dataclasses.field(default=None, repr=False)
+    # A plain default would be a class attribute, which hides the field from __getattr__.
+    log: list[LogEntry] | None = dataclasses.field(default_factory=lambda: None, repr=False)
     options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
     epoch_word: str = dataclasses.field(default="epoch", repr=False)
 
     def _node_label(self) -> Label:
         return self.node
+
+    @classmethod
+    def _on_demand(cls, cluster: Cluster, label: Label) -> Node:
+        """Returns a snapshot that has only read the node's view so far."""
+        node = cls.__new__(cls)
+        role, leader, epoch = cluster.view(label)
+        vars(node).update(node=label, kind=cluster.actor_kind(label), role=role, leader=leader)
+        vars(node).update(
+            epoch=epoch, epoch_word=catalog.epoch_word(cluster.protocol), _cluster=cluster
+        )
+        cluster._complete_before_change(node)
+        return node
+
+    def _complete(self) -> dict[str, Any]:
+        """Reads what is still missing from the cluster, and returns all attributes."""
+        own = vars(self)
+        with _READING:
+            if "_cluster" in own:
+                own.update(vars(own["_cluster"].node(self.node)))
+                del own["_cluster"]
+        return own
+
+    __getstate__ = _complete
 
     def _fields(self) -> dict[str, Any]:
         return state_fields(self.disk, self.memory)
@@ -181,6 +216,8 @@ class Node:
     def __getattr__(self, name: str) -> Any:
         if name == self.epoch_word:
             return self.epoch
+        if name in self.__dataclass_fields__ and name in self._complete():
+            return vars(self)[name]
         # Copying and unpickling look up attributes on an object that has no state yet.
         fields = self._fields() if vars(self) else {}
         if name in fields:
@@ -188,7 +225,9 @@ class Node:
         raise _no_attribute(self, name, self.epoch_word, map(str, fields))
 
     def __eq__(self, other: object) -> bool:
-        return vars(self) == vars(other) if isinstance(other, Node) else other == self.node
+        if isinstance(other, Node):
+            return self._complete() == other._complete()
+        return other == self.node
 
 
 class Nodes(Mapping[Any, Node]):
@@ -200,26 +239,57 @@ class Nodes(Mapping[Any, Node]):
 
     _MAX_ROWS = 60
 
-    def __init__(self, nodes: Iterable[Node], not_started: Iterable[Label] = ()) -> None:
-        self._not_started = frozenset(not_started)
-        self._nodes = {node.node: node for node in nodes}
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster: Cluster | None = cluster
+        self._nodes: dict[Label, Node] = {}
+        self._not_started: set[Label] = set()
+        cluster._complete_before_change(self)
+
+    def _all(self) -> dict[Label, Node]:
+        with _READING:
+            if (cluster := self._cluster) is not None:
+                self._nodes = {
+                    label: self._nodes.get(label) or Node._on_demand(cluster, label)
+                    for label in cluster.labels
+                }
+                if any(node.role == "down" for node in self._nodes.values()):
+                    self._not_started = not_started(cluster)
+                self._cluster = None
+        return self._nodes
+
+    # The cluster then completes each of the nodes.
+    _complete = _all
+
+    def __getstate__(self) -> dict[str, Any]:
+        self._all()
+        return vars(self)
 
     def __getitem__(self, node: Any) -> Node:
         label = node.node if isinstance(node, (Leader, Node)) else node
-        if isinstance(label, slice) or label not in self._nodes:
+        with _READING:
+            if (
+                self._cluster is not None
+                and isinstance(label, (Integral, str))
+                and label not in self._nodes
+            ):
+                # The cluster also understands names such as "leader", which are not keys.
+                with contextlib.suppress(ValueError):
+                    if (found := self._cluster._find_label(label)) == label:
+                        self._nodes[found] = Node._on_demand(self._cluster, found)
+        if isinstance(label, slice) or (label not in self._nodes and label not in self._all()):
             labels = ", ".join(map(repr, list(self)[:10])) + (", ..." if len(self) > 10 else "")
             raise KeyError(f"node={label!r}: must be a label, not a position: one of {labels}")
         return self._nodes[label]
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._nodes)
+        return iter(self._all())
 
     def __len__(self) -> int:
-        return len(self._nodes)
+        return len(self._all())
 
     def _table(self) -> tuple[list[list[str]], str]:
         """Returns the rows of the table, with the header first, and a note on rows left out."""
-        nodes = list(self._nodes.values())
+        nodes = list(self.values())
         names = ["node", "role", "leader"]
         if any(node.kind != "member" for node in nodes):
             names.insert(1, "kind")

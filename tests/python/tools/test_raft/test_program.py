@@ -5,6 +5,7 @@ import gc
 import os
 import pickle
 import sys
+import weakref
 from pathlib import Path
 
 import pytest
@@ -467,3 +468,13 @@ def test_options_for_one_node_are_refused(counter):
 def test_a_wrong_argument_is_named(wrong):
     with pytest.raises(ValueError, match=f"^{next(iter(wrong))}="):
         el.Program(**{"command": ["cat"], **wrong})
+
+
+def test_a_cluster_that_its_program_refers_to_is_freed():
+    with el.Program(RAFT, nodes=1) as program:
+        program.cluster = el.Cluster(program, seed=1)
+        program.cluster.run_until_leader()
+    alive = weakref.ref(program.cluster)
+    del program
+    gc.collect()
+    assert alive() is None
