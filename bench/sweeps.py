@@ -162,7 +162,6 @@ def peers(raftscope: Path | None) -> list[Peer]:
             command=by_hand,
             trials=1_000_000,
             arguments=(delay, "0"),
-            goal="0.33",
             same=True,
             seed_at=3,
         ),
@@ -313,7 +312,7 @@ def measure(rounds: int, scale: float, found: dict[Peer, Command]) -> None:
         show(f"engine / {peer.name}", wide, goal=peer.goal, digits=2 if min(wide) < 10 else 0)
     if "by hand, C++, writes" in rates:
         values = ratios(rates["engine, writes"], rates["by hand, C++, writes"])
-        show("engine / by hand, C++, writes", values, goal="0.33")
+        show("engine / by hand, C++, writes", values)
         ideal = ratios(rates["two by hand"], rates["by hand, C++"])
         ours = ratios(rates["engine, two threads"], rates["engine"])
         show("two threads / one, the engine", ours)

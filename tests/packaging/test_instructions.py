@@ -1,4 +1,4 @@
-"""Pins the instruction counts of five fixed workloads, which machine load cannot affect.
+"""Pins the instruction counts of fixed workloads, which machine load cannot affect.
 
 The test fails if a change makes the engine slower or faster. To update the counts, copy the output
 of `python bench/fixed_work.py`.
@@ -56,3 +56,6 @@ def test_instruction_counts_match_the_pinned_values() -> None:
         if abs(c.instructions / instructions - 1) > allowed:
             wrong.append(f"{c.name}: {c.instructions}, pinned {instructions}")
     assert not wrong, f"more than {allowed:.0%} off (engine by {compiler}): " + "; ".join(wrong)
+    each = {c.name: c.instructions / c.done for c in counted}
+    for ring in work.RINGS:
+        assert each[f"{ring}, 10000 nodes"] < 2 * each[f"{ring}, 1000 nodes"]
