@@ -84,7 +84,7 @@ def ring(core: Any, protocol: str, nodes: int) -> Callable[[], int]:
     cluster = core.Cluster(protocol, nodes, {}, {"seed": 1}, False)
 
     def run() -> int:
-        cluster._run_engine(None, 4 * nodes, "never", None, False)
+        cluster._run_engine(None, 4 * nodes, "never", None)
         return int(cluster.event_count)
 
     return run

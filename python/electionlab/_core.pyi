@@ -7,7 +7,11 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'StepRecord', 'StopFlag', 'Trace', 'action_kinds', 'action_times', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_labels', 'check_link', 'check_machine', 'check_options', 'check_resource', 'check_size', 'check_timeout_policy', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'epoch_text', 'exchange_at_once', 'homework_goals', 'judge_homework', 'load_protocol', 'load_timeout_policy', 'make_session', 'max_nodes', 'message_label', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'sample_silences', 'session_actions', 'signs', 'split_trials', 'topology', 'trial_measures', 'watch_detector']
+class _References:
+    """
+    Reports the engine's Python objects to the garbage collector.
+    """
 class CheckReport:
     """
     The result of a finished check; see electionlab.check.
@@ -248,6 +252,10 @@ class Cluster:
         """
         How many actions have had no effect so far.
         """
+    def _complete_before_change(self, snapshot: typing.Any) -> None:
+        """
+        Calls `snapshot._complete` before the next change, if the snapshot still exists.
+        """
     def _elected_in(self, node: typing.Any) -> int:
         """
         The number of the event in which a node was last elected, or 0.
@@ -263,6 +271,10 @@ class Cluster:
     def _faults(self) -> typing.Any:
         """
         How often each fault was requested and took effect.
+        """
+    def _find_label(self, node: typing.Any) -> typing.Any:
+        """
+        The label of a node.
         """
     def _forked(self) -> typing.Any:
         """
@@ -312,7 +324,7 @@ class Cluster:
         """
         Replays a journal on a fresh cluster. Periodically calls `between`, which may inspect the cluster or raise an exception to stop the replay.
         """
-    def _run_engine(self, until_ms: typing.SupportsFloat | typing.SupportsIndex | None, max_steps: typing.SupportsInt | typing.SupportsIndex, stop: str, watch: collections.abc.Callable[..., typing.Any] | None, in_python: bool, condition: dict[str, typing.Any] | None = None, new_leader: tuple[typing.SupportsInt | typing.SupportsIndex, bool, typing.SupportsInt | typing.SupportsIndex] | None = None) -> bool:
+    def _run_engine(self, until_ms: typing.SupportsFloat | typing.SupportsIndex | None, max_steps: typing.SupportsInt | typing.SupportsIndex, stop: str, watch: collections.abc.Callable[..., typing.Any] | None, condition: dict[str, typing.Any] | None = None, new_leader: tuple[typing.SupportsInt | typing.SupportsIndex, bool, typing.SupportsInt | typing.SupportsIndex] | None = None) -> bool:
         """
         See electionlab.Cluster.run.
         """
@@ -559,6 +571,10 @@ def check_options(protocol: str, nodes: typing.SupportsInt | typing.SupportsInde
 def check_resource(resource: typing.Any) -> None:
     """
     Raises ValueError if a resource's settings are invalid.
+    """
+def check_size(value: typing.Any, name: str) -> None:
+    """
+    Raises ValueError if nested lists, tuples and dicts are too large to write out.
     """
 def check_timeout_policy(build: str, parameters: dict[str, typing.Any]) -> tuple[typing.Any, str, bool]:
     """

@@ -17,11 +17,25 @@ from electionlab import _core
 
 #: The exact number of events or states, and the instruction count with gcc 12 -O3.
 PINNED = {
-    "heartbeats of Raft, 5 nodes": (100_000, 35_311_024),
-    "heartbeats of Raft, 100 nodes": (100_000, 54_174_613),
-    "leader crashes, Raft, 5 nodes": (47_112, 22_806_148),
-    "leader crashes, Bully, 5 nodes": (39_797, 25_420_537),
-    "checker, Raft, 3 nodes, 9 steps": (3139, 11_617_113),
+    "heartbeats of Raft, 5 nodes": (100_000, 35_603_521),
+    "heartbeats of Raft, 100 nodes": (100_000, 54_621_349),
+    "2,000 trials, Figure 16": (47_112, 22_921_047),
+    "2,000 trials, Figure 16 with loss": (47_368, 27_582_158),
+    "2,000 trials, Figure 16 with slow machines": (83_745, 73_593_983),
+    "2,000 trials, Raft": (57_334, 26_845_194),
+    "2,000 trials, Raft with loss": (57_391, 31_578_121),
+    "2,000 trials, Raft with etcd's rules": (81_513, 63_335_051),
+    "2,000 trials, RaftLog": (57_334, 120_025_179),
+    "2,000 trials, Bully": (46_402, 27_128_637),
+    "franklin, 1000 nodes": (4_000, 4_079_743),
+    "franklin, 10000 nodes": (40_000, 45_079_941),
+    "peterson, 1000 nodes": (4_000, 3_008_551),
+    "peterson, 10000 nodes": (40_000, 33_002_026),
+    "hirschberg_sinclair, 1000 nodes": (4_000, 3_555_725),
+    "hirschberg_sinclair, 10000 nodes": (40_000, 40_693_479),
+    "itai_rodeh, 1000 nodes": (4_000, 3_871_593),
+    "itai_rodeh, 10000 nodes": (40_000, 40_934_259),
+    "checker, Raft, 3 nodes, 9 steps": (3_139, 11_662_609),
 }
 #: Two runs differ by 0.03 %, which is Python's share; other versions of it, of the C library and of
 #: gcc 12 itself may add some more.

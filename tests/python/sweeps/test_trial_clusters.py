@@ -69,6 +69,14 @@ def test_the_cluster_of_a_trial_equals_its_row_for_every_protocol(name: str) -> 
     check_every_trial(sweep(PROTOCOLS[name](5)))
 
 
+@pytest.mark.parametrize("fault", ["loss_probability", "duplicate_probability"])
+def test_a_trial_keeps_its_faults_among_the_messages_that_all_trials_share(fault: str) -> None:
+    faulty: dict[str, Any] = {fault: 0.02}
+    late = experiments.leader_crash(after_heartbeats=2)
+    network = el.Network(one_way_delay_ms=5, **faulty)
+    check_every_trial(sweep(el.RaftLog(5), network=network, experiment=late, trials=30))
+
+
 @pytest.mark.parametrize("experiment", EXPERIMENTS, ids=repr)
 @pytest.mark.parametrize("nodes", [5, ["eve", "bob", "amy"], [30, 0, 20]], ids=str)
 def test_the_cluster_of_a_trial_equals_its_row_for_every_experiment(
