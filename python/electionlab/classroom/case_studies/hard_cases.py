@@ -72,8 +72,7 @@ _PARTITION_SETUPS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
     leaders until the network heals. In Raft, the two nodes in the minority keep running for
     election but never win. If the old leader is in the minority, it keeps leading in its old term
     until it hears of the new one. Raft guarantees at most one leader per term, not at most one at a
-    time. With CheckQuorum, the old leader steps down by itself at about the time its successor is
-    elected.
+    time. With CheckQuorum, the old leader steps down by itself soon after its successor is elected.
 
     Source: Garcia-Molina 1982, who assumes that no partition happens; Ongaro and Ousterhout 2014,
     section 5.2
