@@ -284,7 +284,7 @@ setup_zig() { once zig pip_install ziglang; }
 
 setup_fuzzer() { [ "$system $(uname -m)" != "Linux x86_64" ] || once fuzzer pip_install atheris; }
 
-setup_docs() { once docs pip_install furo myst-nb sphinx sphinx-design optuna; }
+setup_docs() { once docs pip_install furo myst-nb sphinx optuna; }
 
 setup_packaging() { once packaging pip_install jedi pybind11-stubgen pyright; }
 

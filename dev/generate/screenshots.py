@@ -4,14 +4,14 @@
     dev/generate/screenshots.py [NAME...] [--nodes N] [--dark] [--width PIXELS] [--docs]
     dev/generate/screenshots.py --jupyterlite
     dev/generate/screenshots.py --notebooks [02 05]
-    dev/generate/screenshots.py --stories
+    dev/generate/screenshots.py --thumbnails
 
 The screenshots go to build/debugger. Each one shows a failover, after one click has crashed the
 leader and another has dropped a message. With --docs, it writes those in docs/images instead.
 With --jupyterlite, it writes docs/images/jupyterlite.png from the site that dev/site.sh has built.
 With --notebooks, it runs the widgets of the notebooks in JupyterLab, and stores a still picture of
 each in its notebook.
-With --stories, it writes docs/images/stories.png, which shows one moment of each story.
+With --thumbnails, it writes docs/images/thumbnails, with one picture of each story and article.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from typing import Any
 
 import nbformat
 import notebooks
-from PIL import Image
+from PIL import Image, ImageOps
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
@@ -158,30 +158,29 @@ def write_playground(browser: Any) -> None:
     picture.save(DOCS / "playground.png", optimize=True)
 
 
+def write_thumbnail(page: Any, selector: str, name: str, size: tuple[int, int]) -> None:
+    """Saves a picture of an element, padded to ``size`` so that the cards in a row line up."""
+    shot = Image.open(io.BytesIO(page.locator(selector).screenshot(animations="disabled")))
+    padded = ImageOps.pad(shot, size, color=shot.getpixel((0, 0))).convert("RGB")
+    small = padded.quantize(128, Image.Quantize.FASTOCTREE)
+    small.save(DOCS / "thumbnails" / f"{name}.png", optimize=True)
+
+
 def write_articles(browser: Any) -> None:
-    """The contact sheet of docs/teaching/index.md: each article's title and one of its figures."""
+    """The thumbnail of each article, which shows the lanes of one of its figures."""
     shown = {"same_timeout": 150, "votes": 2, "fenced": 320}
-    view, gap = {"width": 390, "height": 780}, 12
-    sheet = Image.new("RGB", (3 * view["width"] + 2 * gap, view["height"]), "#d5d9df")
+    view = {"width": 390, "height": 780}
     with (
         tempfile.TemporaryDirectory() as folder,
-        Watched(browser, viewport=view, color_scheme="light") as watched,
+        Watched(browser, viewport=view, color_scheme="light", device_scale_factor=2) as watched,
     ):
         page = watched.page
-        for i, (name, (key, value)) in enumerate(zip(articles.NAMES, shown.items(), strict=True)):
+        for name, (key, value) in zip(articles.NAMES, shown.items(), strict=True):
             page.goto(articles.write(name, Path(folder)).as_uri())
             position = articles.FIGURES[key].values.index(value)
             page.fill(f"#{key} .el-control input", str(position))
-            page.evaluate(f"""() => {{
-                document.querySelectorAll("main > :not(h1, #{key})").forEach((e) => e.remove());
-                document.querySelector("h1").style = "height: 2.3em; margin-top: 0";
-                document.activeElement.blur();
-                scrollTo(0, 0);
-            }}""")
-            page.wait_for_selector("[aria-busy=false]")
-            page.wait_for_timeout(400)  # the nodes change their colour gradually
-            sheet.paste(Image.open(io.BytesIO(page.screenshot())), (i * (view["width"] + gap), 0))
-    sheet.save(DOCS / "articles.png", optimize=True)
+            page.wait_for_selector(f"#{key}[aria-busy=false]")
+            write_thumbnail(page, f"#{key} .el-lanes", name, (700, 380))
 
 
 def write_jupyterlite(browser: Any) -> None:
@@ -230,7 +229,7 @@ def write_stills(browser: Any, prefixes: list[str]) -> None:
             print(f"{path.name}: written, {path.stat().st_size / 1000:.0f} kB", flush=True)
 
 
-#: The sentence of each story that the contact sheet shows, and how many ms after its start.
+#: The sentence of each story that its thumbnail shows, and how many ms after its start.
 MOMENTS = {
     "bully": (4, 3), "ring": (5, 4), "raft": (3, 6), "split_vote": (4, 9),
     "partition": (5, 0), "paxos": (4, 2), "zookeeper": (3, 3), "lease": (6, 4),
@@ -238,12 +237,12 @@ MOMENTS = {
 
 
 def write_stories(browser: Any) -> None:
-    """The contact sheet of docs/teaching/stories.md."""
-    stories, pictures = el.classroom.stories, []
-    size = {"width": 390, "height": 700}
+    """The thumbnail of each story."""
+    stories = el.classroom.stories
+    size = {"width": 390, "height": 760}
     with (
         tempfile.TemporaryDirectory() as folder,
-        Watched(browser, viewport=size, color_scheme="light") as watched,
+        Watched(browser, viewport=size, color_scheme="light", device_scale_factor=2) as watched,
     ):
         page, path = watched.page, Path(folder, "stories.html")
         stories.write_stories(path)
@@ -255,20 +254,7 @@ def write_stories(browser: Any) -> None:
             page.goto("about:blank")
             page.goto(f"{path.as_uri()}#{number}@{ms}")
             page.wait_for_selector(".el-caption:not(:empty)")
-            ring, words = (
-                page.locator(s).bounding_box() for s in (".el-scene-ring", ".el-caption")
-            )
-            assert ring
-            assert words
-            clip = {"x": 0, "y": ring["y"], "width": size["width"]}
-            clip["height"] = words["y"] + words["height"] + 8 - ring["y"]
-            shot = page.screenshot(clip=clip, animations="disabled")  # type: ignore[arg-type]
-            pictures.append(Image.open(io.BytesIO(shot)))
-    width, height = (max(picture.size[axis] for picture in pictures) + 2 for axis in (0, 1))
-    sheet = Image.new("RGB", (4 * width - 2, 2 * height - 2), "#d5d9df")
-    for i, picture in enumerate(pictures):
-        sheet.paste(picture, (i % 4 * width, i // 4 * height))
-    sheet.save(DOCS / "stories.png", optimize=True)
+            write_thumbnail(page, ".el-scene-ring", name, (640, 640))
 
 
 def main() -> int:
@@ -280,7 +266,7 @@ def main() -> int:
     parser.add_argument("--docs", action="store_true")
     parser.add_argument("--jupyterlite", action="store_true")
     parser.add_argument("--notebooks", nargs="*", metavar="PREFIX", help="all if none is named")
-    parser.add_argument("--stories", action="store_true")
+    parser.add_argument("--thumbnails", action="store_true")
     chosen = parser.parse_args()
     names = chosen.names or list(el.protocols.PROTOCOLS)
     scheme = "dark" if chosen.dark else "light"
@@ -291,14 +277,14 @@ def main() -> int:
         if chosen.jupyterlite:
             write_jupyterlite(browser)
             return 0
-        if chosen.stories:
+        if chosen.thumbnails:
             write_stories(browser)
+            write_articles(browser)
             return 0
         if chosen.docs:
             write_docs(browser)
             write_logs(browser)
             write_playground(browser)
-            write_articles(browser)
             return 0
         for name in names:
             session = session_in_progress(name, chosen.nodes)

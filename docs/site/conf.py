@@ -21,6 +21,7 @@ from sphinx.pycode import ModuleAnalyzer
 import electionlab as el
 from electionlab.classroom.course import student_copy
 from electionlab.debugger import write_runs
+from electionlab.debugger.page import style
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "dev/generate"))
@@ -34,10 +35,7 @@ author = "the electionlab authors"
 copyright = author
 release = version = el.__version__
 
-extensions = [
-    "myst_nb", "sphinx_design", "sphinx.ext.autodoc", "sphinx.ext.autosummary",
-    "sphinx.ext.napoleon",
-]  # fmt: skip
+extensions = ["myst_nb", "sphinx.ext.autodoc", "sphinx.ext.autosummary", "sphinx.ext.napoleon"]
 root_doc = "docs/index"
 include_patterns = ["docs/**", "notebooks/*.ipynb"]
 exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench", "docs/site/articles"]
@@ -48,6 +46,32 @@ html_css_files = ["site.css"]
 html_extra_path = ["root"]
 html_copy_source = False
 html_show_sphinx = False
+templates_path = ["templates"]
+
+#: The theme's colours that each colour of the live pages replaces.
+COLOURS = {
+    "paper": ["background-primary", "sidebar-background"],
+    "ink": ["foreground-primary", "sidebar-link-text--top-level"],
+    "soft-ink": ["foreground-secondary", "foreground-muted"],
+    "line": ["background-border"],
+    "disc": ["background-hover"],
+    "lead": ["brand-primary", "brand-content", "brand-visited"],
+}
+
+
+def theme(selector: str) -> dict[str, str]:
+    """The theme's variables, from a rule of the live pages, so that both have the same look."""
+    rule = style().partition(f"\n{selector} {{")[2].partition("}")[0]
+    values = dict(re.findall(r"--el-([\w-]+): (#\w+)", rule))
+    return {f"color-{name}": values[own] for own, names in COLOURS.items() for name in names}
+
+
+# The last variables let site.css put a picture with a light background on either paper.
+html_theme_options = {
+    "light_css_variables": theme(".el-frame") | {"picture-blend": "darken"},
+    "dark_css_variables": theme(".el-frame.el-dark")
+    | {"picture-blend": "lighten", "picture-filter": "invert(1) hue-rotate(180deg)"},
+}
 
 nb_execution_mode = "off"  # the tests run the notebooks; the site shows what they printed
 nb_merge_streams = True
@@ -99,6 +123,7 @@ def add_runs(app: Any) -> None:
         cluster.run(until=100)
         runs[name] = cluster.trace
     write_runs(folder / "protocols.html", "A live election", runs)
+    el.classroom.stories.write_stories(folder / "stories.html")
     el.classroom.write_playground(folder / "playground.html")
     el.classroom.write_homework(folder / "homework.html")
     for name in articles.NAMES:
@@ -150,36 +175,29 @@ def prepare(app: Any, page: str, source: list[str]) -> None:
     source[0] = re.sub(r"```\{api\} ?(\w*)\n(.*?)```", entries, source[0], flags=re.S)
 
 
+#: The story that opens a protocol's page.
+STORY_OF = {
+    "bully": "bully", "ring": "ring", "raft": "raft", "paxos": "paxos", "zk_recipe": "zookeeper",
+    "lease": "lease",
+}  # fmt: skip
+
+
 def show_run(app: Any, page: str, source: list[str]) -> None:
-    """Puts the run below the title of a protocol's page."""
+    """Opens a protocol's page on its story, or else on its first paragraph and an election."""
     folder, _, name = page.rpartition("/")
-    if folder == "docs/protocols" and name in el.protocols.PROTOCOLS:
-        title, _, rest = source[0].partition("\n")
-        frame = (
-            f'<iframe class="run" src="../../runs/protocols.html#run={name}" '
-            f'title="An election that you can play, and a leader that you can crash"></iframe>'
-        )
-        source[0] = f"{title}\n\n```{{raw}} html\n{frame}\n```\n{rest}"
-
-
-# --- the stories ----------------------------------------------------------------------------------
-
-
-def show_stories(app: Any, page: str, source: list[str]) -> None:
-    """Writes the stories, and replaces a ``{stories}`` block with a card that opens each one."""
-    block, address = "```{stories}\n```", "../../runs/stories.html"
-    if block not in source[0]:
+    if folder != "docs/protocols" or name not in el.protocols.PROTOCOLS:
         return
-    el.classroom.stories.write_stories(Path(app.outdir) / "runs/stories.html")
-    cards = "".join(
-        f":::{{grid-item-card}} Story {number}: {story().title}\n"
-        f":link: {address}#{number}\n:link-alt: Play story {number}: {story().title}\n\n"
-        f"{story.__doc__}\n:::\n"
-        for number, story in enumerate(el.classroom.stories.STORIES.values(), 1)
-    )
-    download = f'<a href="{address}" download>Download all stories as one file</a>'
-    grid = f"::::{{grid}} 1 2 2 2\n:gutter: 3\n\n{cards}::::\n\n{download}"
-    source[0] = source[0].replace(block, grid)
+    title, idea, rest = source[0].split("\n\n", 2)
+    frame = '<iframe class="run" src="../../runs/{}" title="A live election"></iframe>'.format
+    if name in STORY_OF:
+        number = list(el.classroom.stories.STORIES).index(STORY_OF[name]) + 1
+        opening = [frame(f"stories.html#{number}"), idea]
+    else:
+        opening = [f"{{.idea}}\n{idea}", frame(f"protocols.html#run={name}")]
+    source[0] = "\n\n".join([title, *opening, rest])
+
+
+# --- the notebooks --------------------------------------------------------------------------------
 
 
 def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
@@ -312,6 +330,11 @@ def make_accessible(app: Any, page: str, template: str, context: dict[str, Any],
         context["body"] = re.sub(scrolls, r'\g<0> tabindex="0"', context["body"])
 
 
+def choose_template(app: Any, page: str, *_: Any) -> str | None:
+    """Gives the first page its own layout."""
+    return "first.html" if page == root_doc else None
+
+
 def setup(app: Any) -> None:
     """Called by Sphinx."""
     # The figures take most of the build's time. To draw only some: -D museum_figures=NAME,NAME
@@ -320,7 +343,6 @@ def setup(app: Any) -> None:
     app.add_config_value("jupyterlite", False, "html")
     app.connect("builder-inited", add_runs)
     app.connect("source-read", show_run)
-    app.connect("source-read", show_stories)
     app.connect("source-read", show_exhibits)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
@@ -329,5 +351,6 @@ def setup(app: Any) -> None:
     app.connect("doctree-resolved", link_sources)
     app.connect("html-page-context", link_menu, priority=600)  # after the theme has made the menu
     app.connect("html-page-context", make_accessible, priority=600)
+    app.connect("html-page-context", choose_template)
     app.connect("html-collect-pages", source_pages)
     app.connect("build-finished", link_runs_home)

@@ -1,8 +1,8 @@
 // The page's address, which describes what is on screen, so that a link or a reload restores it.
 //
 // It has the form #3@480&run=raft&actions=[...], where every part is optional: chapter 3, paused at
-// 480 ms. Anybody can write an address, so its size and the work that it can cause are limited, and
-// its actions go through the same request as the reader's clicks.
+// 480 ms. With &play, it plays on from there. Anybody can write an address, so its size and the
+// work that it can cause are limited, and its actions go through the same request as clicks.
 
 const ADDRESS_LIMITS = { characters: 30_000, actions: 100, events: 20_000, bookmarks: 500,
     pending: 2000, work: 3e6 };
@@ -98,6 +98,7 @@ class Address {
         if (!about.by_hand && Math.abs(frame.view.t - at) > 1) {
             this.refuse(`at=${at}, because the page has not run that far`);
         }
+        if (this.parts.has("play") && view === "simple") frame.view.play(!frame.view.quiet);
         if (this.problems.length) frame.notice(this.problems.join(" "));
     }
 
