@@ -228,7 +228,7 @@ def plot(rows: list[Row], file: Path) -> None:
             rates.setdefault(r["what"], {})[r["size"]] = r["per_second"]
     size = max(n for rate in rates.values() for n in rate if n <= 1000)
     at_size = {name: rate[size] for name, rate in rates.items() if size in rate}
-    named = dict.fromkeys(sorted(at_size, key=at_size.__getitem__)[:3], style.VERMILLION)
+    named = dict.fromkeys(sorted(at_size, key=at_size.__getitem__)[:3], style.NO)
     named["raft"] = "#0072B2"
     ax = style.axes_or_new(None, 6.0, 3.4)
     for name, rate in rates.items():

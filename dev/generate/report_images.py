@@ -77,7 +77,7 @@ def draw(name: str) -> Any:
             len(traces), 1, figsize=(7.5, 2.2 * len(traces)), layout="tight"
         )
         for trace, ax in zip(traces, rows, strict=True):
-            trace.plot_roles(ax=ax, start_ms=start_ms, end_ms=end_ms, legend=ax is rows[1])
+            trace.plot_roles(ax=ax, start_ms=start_ms, end_ms=end_ms)
     for ax, title in zip(figure.axes, titles.values(), strict=True):
         write_title(ax, title)
     return figure

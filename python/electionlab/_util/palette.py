@@ -22,49 +22,47 @@ class RoleStyle:
 
     Attributes:
         colour: The fill colour of its bar or node.
-        hatch: The hatch pattern of its bar.
-        marker: The shape of its node in a plot of the cluster.
         height: The height of its bar on a lifeline, as a fraction of the lane.
-        edge: The colour of its outline and its hatching.
+        edge: The colour of its outline.
         text: The colour of text on its bar or node.
+        dashes: The line style of its outline.
     """
 
     colour: str
-    hatch: str
-    marker: str
     height: float
     edge: str
     text: str = INK
+    dashes: str = "-"
 
 
 ROLES: dict[str, RoleStyle] = {
-    "follower": RoleStyle("#D5DCE6", "", "o", 0.08, "#8D97A5"),
-    "candidate": RoleStyle("#FBE6CF", "////", "D", 0.22, "#D08A3E", CANDIDATE),
-    "leader": RoleStyle(LEAD, "", "h", 0.26, LEAD, "#FFFFFF"),
-    "down": RoleStyle("#FFFFFF", "xxx", "X", 0.0, "#B4BBC5"),
-    "paused": RoleStyle("#F1F2F4", "||||", "8", 0.22, "#A3AAB5"),
-    "service": RoleStyle("#E4E9F0", "..", "s", 0.08, "#8D97A5"),
+    "follower": RoleStyle("#E4E9F0", 0.02, "#B4BBC5", SOFT_INK),
+    "candidate": RoleStyle("#FBE6CF", 0.3, "#D08A3E", CANDIDATE),
+    "leader": RoleStyle(LEAD, 0.3, LEAD, "#FFFFFF"),
+    "down": RoleStyle("#FFFFFF", 0.3, SOFT_INK, NO, ":"),
+    "paused": RoleStyle("#FBFAF7", 0.3, SOFT_INK, SOFT_INK),
+    "service": RoleStyle("#E4E9F0", 0.08, "#E4E9F0"),
 }
 
 
 @dataclasses.dataclass(frozen=True)
 class SignStyle:
-    """The look of the messages with one sign: colour, line width in points, and marker."""
+    """The look of the messages with one sign: colour, and line width in points."""
 
     colour: str
     width: float
-    marker: str
 
 
 #: The style of each sign that a protocol can give a message; see `electionlab.types.MessageLabel`.
 SIGNS: dict[str, SignStyle] = {
-    "ask": SignStyle(CANDIDATE, 1.1, "D"),
-    "entries": SignStyle(INK, 1.1, "^"),
-    "yes": SignStyle(YES, 1.1, "o"),
-    "no": SignStyle(NO, 1.1, "s"),
-    "lead": SignStyle(LEAD, 1.1, "p"),
-    "beat": SignStyle("#8D97A5", 0.6, "o"),
-    "ack": SignStyle("#A9B1BC", 0.6, "d"),
+    "ask": SignStyle(CANDIDATE, 1.1),
+    "entries": SignStyle(INK, 1.1),
+    "yes": SignStyle(YES, 1.1),
+    "no": SignStyle(NO, 1.1),
+    "lead": SignStyle(LEAD, 1.1),
+    "stale": SignStyle(NO, 2.6),  # given by the plot to a stale write
+    "beat": SignStyle("#8D97A5", 0.6),
+    "ack": SignStyle("#A9B1BC", 0.6),
 }
 #: The signs of routine messages, which are drawn faintly so that the others stand out.
 ROUTINE = ("beat", "ack")

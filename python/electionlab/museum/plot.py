@@ -60,7 +60,6 @@ def plot_shown(
             at_ms = shown.run.cluster(beside.parts).now
             one.axvline(at_ms, color=style.YELLOW, alpha=0.4, linewidth=16, zorder=0.5)
         style.write_title(one, title, caption)
-    _share_legend(*axes)
     return axes
 
 
@@ -79,17 +78,6 @@ def _titles(shown: Shown) -> list[tuple[str, str]]:
         above += f"\nLog of step {beside.parts}: {bug}" if bug else ""
         below += f"\nLog of step {beside.parts}: {fix}" if fix else ""
     return [(exhibit.title, above), (f"Fix: {exhibit.fix or exhibit.repaired}", below)]
-
-
-def _share_legend(upper: Axes, lower: Axes) -> None:
-    """Removes the entries of the lower legend that the upper legend already has."""
-    above, below = upper.get_legend(), lower.get_legend()
-    if above is None or below is None:
-        return
-    explained = {text.get_text() for text in above.get_texts()}
-    entries = zip(below.legend_handles, (t.get_text() for t in below.get_texts()), strict=True)
-    below.remove()
-    style.show_legend(lower, [(h, text) for h, text in entries if h and text not in explained])
 
 
 def _new_axes(nodes: int) -> list[Axes]:

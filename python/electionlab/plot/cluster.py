@@ -8,15 +8,12 @@ from collections.abc import Sequence
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection
-from matplotlib.lines import Line2D
-from matplotlib.patches import FancyArrowPatch
 from matplotlib.transforms import ScaledTranslation
 
 from electionlab._util.call_errors import explained
 from electionlab._util.text import wrapped
 from electionlab.cluster.cluster import Cluster
 from electionlab.plot import sizes, style
-from electionlab.plot.lanes import Entry
 from electionlab.plot.node_map import Link, NodeMap, Points
 from electionlab.plot.room import FAINT, LINE, Room, beside, width_of
 from electionlab.plot.scene import MessageState, NodeState, Scene, scene_of
@@ -28,9 +25,6 @@ _MAX_MESSAGES, _MAX_LABELLED_MESSAGES = 400, 30
 # Cut links are marked with crosses only if at most this many links are cut.
 _MAX_CROSSED_LINKS = 60
 _CORNERS = ((0, 1), (1, 1), (0, 0), (1, 0))
-_VOTE_COLOUR = "#4D4D4D"
-# Scale factors for the area of each marker shape, so that all shapes look equally large.
-_MARKER_AREA_FACTORS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}
 # The width of the drawing in inches, and in the units of the nodes' positions.
 _WIDTH_IN, _WIDTH_UNITS = 5.2, 3.0
 # A label goes inside its node only if it fits there in a font of at least this many points.
@@ -44,7 +38,6 @@ def plot_cluster(
     *,
     ax: Axes | None = None,
     title: str | None = None,
-    legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
     """Draws the current state of a cluster, with the links of its protocol's topology.
@@ -52,10 +45,9 @@ def plot_cluster(
     A ring is drawn clockwise in its order, and a graph with its own edges. Members that are linked
     all to all stand in a circle, and their links are left out if there are more than 16 members.
 
-    A node's colour and shape show its role. The text beside it shows its epoch (term), the leader
-    it follows and the values that its protocol declares, such as its votes. Dashed arrows point
-    from voters to their candidate. A message in flight is an arrow, and a mark with the message's
-    label shows how far it has travelled. The legend lists the messages whose labels have no room.
+    The text beside a node gives its role, its epoch (term), the leader it follows and the values
+    that its protocol declares, such as its votes. A message in flight is an arrow, and a dot with
+    the message's label shows how far it has travelled.
     Cut links are dashed and crossed out. If a link is cut in one direction only, the cross is near
     the receiver.
 
@@ -64,7 +56,6 @@ def plot_cluster(
         ax: Axes to draw on, or None for a new figure.
         title: The title. By default, a sentence that says who leads.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
-        legend: Whether to add a legend at the right.
 
     Returns:
         The axes. They have no ticks, because the positions have no unit.
@@ -73,9 +64,7 @@ def plot_cluster(
     ax = style.axes_or_new(ax, *drawing_inches(scene.node_map))
     if title is None and sum(e.kind == "start" for e in cluster.pending) == len(scene.nodes):
         title = "No node has started yet"
-    entries = draw_scene(ax, scene, title)
-    if legend:
-        style.show_legend(ax, entries)
+    draw_scene(ax, scene, title)
     return ax
 
 
@@ -84,8 +73,8 @@ def drawing_inches(node_map: NodeMap) -> tuple[float, float]:
     return _WIDTH_IN, _WIDTH_IN * 2 * _half_height(node_map) / _WIDTH_UNITS
 
 
-def draw_scene(ax: Axes, scene: Scene, title: str | None = None) -> list[Entry]:
-    """Draws a scene with its title, and returns the entries for its legend."""
+def draw_scene(ax: Axes, scene: Scene, title: str | None = None) -> None:
+    """Draws a scene with its title."""
     half = _half_height(scene.node_map)
     ax.set(xlim=(-_WIDTH_UNITS / 2, _WIDTH_UNITS / 2), ylim=(-half, half), aspect="equal")
     ax.set_axis_off()
@@ -94,12 +83,10 @@ def draw_scene(ax: Axes, scene: Scene, title: str | None = None) -> list[Entry]:
     largest = 30 * sizes.current().height_share
     diameter = float(np.clip(scene.node_map.node_diameter() * scale, 4, largest))
     gap = 0.62 * diameter / scale
-    entries = _draw_nodes(ax, scene, diameter)
-    entries += _draw_messages(ax, scene, gap, diameter)
-    entries += _draw_links(ax, scene, gap)
-    entries += _draw_votes(ax, scene, diameter)
+    _draw_nodes(ax, scene, diameter)
+    _draw_messages(ax, scene, gap, diameter)
+    _draw_links(ax, scene, gap)
     style.write_title(ax, _state_title(scene) if title is None else title, scene.caption)
-    return entries
 
 
 def _half_height(node_map: NodeMap) -> float:
@@ -109,7 +96,7 @@ def _half_height(node_map: NodeMap) -> float:
 
 def _write_below(ax: Axes, line: int, text: str, gid: str | None = None) -> None:
     y = ax.get_ylim()[0] + 0.09 - 0.08 * line
-    style.write(ax, 0, y, text, ha="center", va="top", color=style.VERMILLION, gid=gid)
+    style.write(ax, 0, y, text, ha="center", va="top", color=style.NO, gid=gid)
 
 
 def _state_title(scene: Scene) -> str:
@@ -126,7 +113,7 @@ def _state_title(scene: Scene) -> str:
 # --- links ----------------------------------------------------------------------------------------
 
 
-def _draw_links(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
+def _draw_links(ax: Axes, scene: Scene, gap: float) -> None:
     node_map = scene.node_map
     cut = node_map.drawn_cuts(scene.cut)
 
@@ -155,13 +142,13 @@ def _draw_links(ax: Axes, scene: Scene, gap: float) -> list[Entry]:
             gid="link-arrows",
         )
     if not scene.cut:
-        return []
+        return
     text = describe_cut(scene.cut, node_map.labels, node_map.members)
     _write_below(ax, 0, style.plain(text, longest=80), "cut-label")
-    return _draw_cuts(ax, node_map.places, cut)
+    _draw_cuts(ax, node_map.places, cut)
 
 
-def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
+def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> None:
     lines, crosses = [], []
     for a, b in sorted(cut):
         start, end = places[a - 1], places[b - 1]
@@ -172,7 +159,7 @@ def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
         crosses.append(start + (0.5 if both else 0.74) * (end - start))
     dashed = LineCollection(
         lines,
-        colors=style.VERMILLION,
+        colors=style.NO,
         linestyles=[(0, (2, 3))],
         linewidths=1.0,
         zorder=1,
@@ -187,13 +174,11 @@ def _draw_cuts(ax: Axes, places: Points, cut: frozenset[Link]) -> list[Entry]:
             y,
             s=30,
             marker="x",
-            color=style.VERMILLION,
+            color=style.NO,
             linewidths=1.5,
             zorder=2,
             gid="cut-marks",
         )
-    sample = Line2D([], [], color=style.VERMILLION, linestyle=(0, (2, 3)), marker="x", markersize=5)
-    return [(sample, "link cut")]
 
 
 # --- nodes ----------------------------------------------------------------------------------------
@@ -208,55 +193,34 @@ def _node_text_lines(
     if diameter <= 16:
         return [f"{word[0]}{node.epoch}"] if node.epoch and diameter > 9 else []
     lines = [f"{word} {node.epoch}"] if node.epoch else []
-    # An arrow shows the node's vote for as long as that vote counts.
-    lines += [style.plain(v, longest=24) for v in node.values if not v.startswith("voted for ")]
+    lines += [style.plain(v, longest=24) for v in node.values]
     if f"promised {node.epoch}" in lines:
         del lines[0]
+    if node.role != "follower":
+        lines.insert(0, "crashed" if node.role == "down" and node.epoch else node.role)
     if node.leader and node.role != "leader":
         lines.append(f"follows {names[node.leader - 1]}")
-    elif node.role in ("follower", "paused"):
-        lines.append("no leader")
     return lines
 
 
-def _is_hatched(role: str, diameter: float) -> bool:
-    return role in ("candidate", "paused", "service") and diameter > 12
-
-
-def _draw_nodes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
-    entries: list[Entry] = []
+def _draw_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
     for role, appearance in style.ROLES.items():
         where = scene.node_map.places[[node.role == role for node in scene.nodes]]
         if not len(where):
             continue
-        edge = appearance.edge
         ax.scatter(
             where[:, 0],
             where[:, 1],
-            s=diameter**2 * _MARKER_AREA_FACTORS.get(appearance.marker, 1.0),
-            marker=appearance.marker,
+            s=diameter**2,
+            marker="s" if role == "service" else "o",
             facecolors=appearance.colour,
-            edgecolors=edge,
-            linewidths=2.0 if role == "leader" else 1.0,
-            hatch=appearance.hatch if _is_hatched(role, diameter) else None,
+            edgecolors=appearance.edge,
+            linewidths=2.0 if role == "candidate" else 1.0,
+            linestyles=appearance.dashes,
             zorder=5,
             gid=f"nodes-{role}",
         )
-        sample = Line2D(
-            [],
-            [],
-            linestyle="",
-            marker=appearance.marker,
-            markersize=9,
-            color=appearance.colour,
-            markeredgecolor=edge,
-        )
-        entries.append((sample, role))
-    if 9 < diameter <= 16 and any(node.epoch for node in scene.nodes):
-        word = scene.epoch_word
-        entries.append((Line2D([], [], linestyle=""), f"{word[0]}1, {word[0]}2, …: {word}"))
     _write_nodes(ax, scene, diameter)
-    return entries
 
 
 def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
@@ -280,8 +244,6 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
                 continue
         if inside:
             look = style.ROLES[node.role]
-            shape = "circle" if len(names[at]) <= 2 else "round"
-            box = {"boxstyle": f"{shape},pad=0.1", "facecolor": look.colour, "linewidth": 0}
             style.write(
                 ax,
                 place[0],
@@ -294,7 +256,6 @@ def _write_nodes(ax: Axes, scene: Scene, diameter: float) -> None:
                 color=look.text,
                 fontsize=font,
                 gid=f"label-{label}",
-                bbox=box if _is_hatched(node.role, diameter) or node.role == "down" else None,
             )
         if at < members:
             words = _node_text_lines(scene, node, names, diameter)
@@ -359,39 +320,14 @@ def _write_beside(
     )
 
 
-def _draw_votes(ax: Axes, scene: Scene, diameter: float) -> list[Entry]:
-    places = scene.node_map.places
-    votes = [(at, node.voted_for - 1) for at, node in enumerate(scene.nodes) if node.voted_for]
-    for voter, candidate in votes:
-        ax.add_patch(
-            FancyArrowPatch(
-                tuple(places[voter]),
-                tuple(places[candidate]),
-                connectionstyle="arc3,rad=0.22",
-                arrowstyle="-|>",
-                mutation_scale=9,
-                shrinkA=diameter * 0.55,
-                shrinkB=diameter * 0.62,
-                color=_VOTE_COLOUR,
-                linestyle=(0, (4, 2)),
-                linewidth=1.0,
-                zorder=3,
-                gid="vote",
-            )
-        )
-    sample = Line2D([], [], color=_VOTE_COLOUR, linestyle=(0, (4, 2)), marker=">", markersize=4)
-    return [(sample, "has voted for")] if votes else []
-
-
 # --- messages -------------------------------------------------------------------------------------
 
 
-def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> list[Entry]:
+def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> None:
     flying = scene.messages[:_MAX_MESSAGES]
     if len(flying) < len(scene.messages):
         said = f"only the first {len(flying):,} of {len(scene.messages):,} messages are drawn"
         _write_below(ax, 1, said)
-    entries: list[Entry] = []
     for sign, appearance in style.SIGNS.items():
         own = [message for message in flying if message.label.sign == sign]
         if not own:
@@ -418,34 +354,21 @@ def _draw_messages(ax: Axes, scene: Scene, gap: float, diameter: float) -> list[
             now[:, 0],
             now[:, 1],
             s=30,
-            marker=appearance.marker,
             color=appearance.colour,
             edgecolors="#FFFFFF",
             linewidths=0.5,
             zorder=4,
             gid=f"message-places-{sign}",
         )
-        if sign in ("yes", "no"):
-            style.draw_answers(ax, now[:, 0], now[:, 1], granted=sign == "yes", zorder=4.5)
-    named = (
+    if 0 < len(flying) <= _MAX_LABELLED_MESSAGES:
         _write_labels(ax, scene, gap, diameter)
-        if 0 < len(flying) <= _MAX_LABELLED_MESSAGES
-        else set()
-    )
-    for sign in style.SIGNS:
-        kinds = {m.kind for m in flying if m.label.sign == sign and (m.kind, sign) not in named}
-        entries += [style.sign_entry(sign, sorted(kinds))] if kinds else []
     if lost := [message for message in flying if message.lost]:
         x, y = _message_arrows(scene.node_map.places, lost, gap)[2].T
-        crosses = ax.scatter(
-            x, y, s=110, marker="X", color=style.VERMILLION, linewidths=0, zorder=4.6, gid="lost"
-        )
-        entries.append((crosses, "lost"))
-    return entries
+        ax.scatter(x, y, s=110, marker="X", color=style.NO, linewidths=0, zorder=4.6, gid="lost")
 
 
-def _write_labels(ax: Axes, scene: Scene, gap: float, diameter: float) -> set[tuple[str, str]]:
-    """Writes the messages' labels where there is room. Returns their kinds and signs."""
+def _write_labels(ax: Axes, scene: Scene, gap: float, diameter: float) -> None:
+    """Writes the messages' labels where there is room."""
     ax.apply_aspect()
     room = Room(ax)
     room.take_symbols(scene.node_map.places, 0.6 * diameter)
@@ -468,7 +391,6 @@ def _write_labels(ax: Axes, scene: Scene, gap: float, diameter: float) -> set[tu
         colour = style.label_colour(sign)
         if room.write(text, places, crossing=1, color=colour, gid="message-name"):
             named.add((message.kind, sign))
-    return named
 
 
 def _message_arrows(

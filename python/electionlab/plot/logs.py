@@ -100,7 +100,7 @@ def plot_logs(
             f"node {node.node}" + (f", {role}" if role else ""),
             fontsize=9,
             weight="bold" if node.role == "leader" else "normal",
-            color=style.VERMILLION if node.role == "down" else style.BLACK,
+            color=style.NO if node.role == "down" else style.BLACK,
             **left,
         )
         style.write(ax, -9, -7, note, color=_NOTE_COLOUR, **left)

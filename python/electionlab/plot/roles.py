@@ -8,22 +8,24 @@ from matplotlib.axes import Axes
 
 from electionlab._util.call_errors import explained
 from electionlab._util.labels import Label, NamesNode
-from electionlab.plot import sizes, style
+from electionlab.plot import sizes
 from electionlab.plot.lanes import (
     draw_axes,
     draw_bars,
     draw_cuts,
-    draw_epochs,
     draw_marks,
     draw_split_brain,
     make_lanes,
     new_axes,
+    room_of,
     write_headline,
+    write_names,
 )
 from electionlab.plot.sizes import Size
 from electionlab.traces.trace import Trace
 
-_BAR_HEIGHT = 0.56
+# Without arrows between them, the bars can be higher.
+_BAR_SCALE = 1.8
 
 
 @explained
@@ -36,14 +38,12 @@ def plot_roles(
     end_ms: float | None = None,
     nodes: Iterable[Label | NamesNode] | None = None,
     title: str | None = None,
-    legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """Draws the role of every node over time as coloured and hatched bars.
+    """Draws the role of every node over time as labelled bars.
 
-    A framed number marks a new epoch (term). Symbols mark crashes, restarts, pauses and violated
-    invariants. Periods with cut links are shaded, and a striped band shows when two nodes lead at
-    once.
+    A leader is blue, a candidate is orange, and a follower is a thin line. Red marks crashes, cut
+    links, stale writes, violated invariants and the periods in which two nodes lead.
 
     Args:
         trace: The run to draw.
@@ -54,7 +54,6 @@ def plot_roles(
         nodes: The members and services to draw, from top to bottom. By default, all of them, and
             a ring or a line in its order.
         title: The title. By default, a sentence that sums up the run.
-        legend: Whether to add a legend at the right.
 
     Returns:
         The axes, with time in ms on x and one lane per node.
@@ -65,12 +64,9 @@ def plot_roles(
     lanes = make_lanes(trace, start_ms, end_ms, nodes)
     ax = new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)
     draw_axes(ax, lanes)
-    entries = draw_bars(ax, lanes, _BAR_HEIGHT)
-    entries += draw_marks(ax, lanes)
-    entries += draw_epochs(ax, lanes, above=0.0)
-    entries += draw_cuts(ax, lanes)
-    entries += draw_split_brain(ax, lanes)
+    names = draw_marks(ax, lanes) + draw_bars(ax, lanes, _BAR_SCALE)
+    draw_cuts(ax, lanes)
+    draw_split_brain(ax, lanes)
+    write_names(room_of(ax), names)
     write_headline(ax, lanes, title=title)
-    if legend:
-        style.show_legend(ax, entries)
     return ax

@@ -34,15 +34,13 @@ class NodeState:
         role: A key of `electionlab.plot.style.ROLES`.
         leader: The leader that it follows.
         epoch: Its epoch as a person reads it, or "" if it has none.
-        values: The values that its protocol shows, each as a line such as "votes 2 of 3".
-        voted_for: The candidate or leader that has its vote in that node's current term.
+        values: The values that its protocol shows, each as a line such as "2 of 5 votes".
     """
 
     role: str
     leader: int = 0
     epoch: str = ""
     values: tuple[str, ...] = ()
-    voted_for: int = 0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -102,7 +100,7 @@ def scene_of(cluster: Cluster) -> Scene:
         [label if isinstance(label, str) else nodes[label].kind for label in labels[members:]],
         epoch_word(protocol),
         f"{protocol.name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms",
-        [_node_state(cluster, node, nodes, ids) for node in nodes.values()],
+        [_node_state(cluster, node, ids) for node in nodes.values()],
         messages,
         frozenset((ids[a], ids[b]) for a, b in pairs if cluster.is_cut(a, b)),
     )
@@ -173,23 +171,18 @@ def _flight_progress(sent_ms: float, due_ms: float, now_ms: float) -> float:
 
 
 def _value_lines(shown: Sequence[dict[str, Any]]) -> tuple[str, ...]:
-    return tuple(f"{value['name']} {value['text']}" for value in shown)
+    return tuple(value["line"] for value in shown)
 
 
-def _node_state(
-    cluster: Cluster, node: Node, nodes: dict[Any, Node], ids: dict[Any, int]
-) -> NodeState:
+def _node_state(cluster: Cluster, node: Node, ids: dict[Any, int]) -> NodeState:
     shown = cluster._shown(node.node)
     epoch, text = node.epoch, shown["epoch_text"]
     # A crashed Raft node has its term, and its vote, on its disk.
     if node.role == "down" and isinstance(term := getattr(node, "current_term", None), int):
         epoch, text = term, str(term)
-    to = nodes.get(shown["voted_for"], node)
-    is_open = to is not node and to.epoch == epoch and to.role in ("candidate", "leader")
     return NodeState(
         node.role,
         ids.get(node.leader, 0),
         text if epoch else "",
-        _value_lines(shown["values"]),
-        ids[to.node] if is_open else 0,
+        _value_lines(values.values_of(cluster, node.node)),
     )

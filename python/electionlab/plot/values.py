@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
-from matplotlib.patches import Patch
 
+from electionlab._util.labels import Label
+from electionlab.cluster.cluster import Cluster
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.plot import style
-from electionlab.plot.lanes import Entry, Lanes
+from electionlab.plot.lanes import Lanes
 from electionlab.plot.room import Room, width_of
 from electionlab.traces.read_only import ReadOnlyTrace
 
@@ -54,7 +55,7 @@ def samples_of(lanes: Lanes) -> dict[int, list[Sample]]:
     changes: dict[int, dict[float, Any]] = {node: {} for node in lanes.nodes}
     for (event, node), at_ms in moments.items():
         cluster.seek(event)
-        changes[node][at_ms] = cluster._shown(trace.labels[node - 1])["values"]
+        changes[node][at_ms] = values_of(cluster, trace.labels[node - 1])
     return {
         node: [
             Sample(start, end, known[start]) for start, end in itertools.pairwise([*known, end_ms])
@@ -64,17 +65,31 @@ def samples_of(lanes: Lanes) -> dict[int, list[Sample]]:
     }
 
 
+def values_of(cluster: Cluster, node: Label) -> list[dict[str, Any]]:
+    """Returns a node's values, each with a "line" such as "voted for 3" or "2 of 5 votes"."""
+    shown = cluster._shown(node)
+    votes, found = shown["votes"], []
+    for value in shown["values"]:
+        line = f"{value['name']} {value['text']}"
+        if votes and value["text"] == f"{votes['count']} of {votes['needed']}":
+            voters = sum(map(cluster.is_voter, cluster.labels[: cluster.protocol.nodes]))
+            line = f"{votes['count']} of {voters} {value['name']}"
+        found.append({**value, "line": line})
+    return found
+
+
 def short_text(value: dict[str, Any]) -> str:
     """Returns a value's text. A queue omits its items' owners, which the members' values tell."""
     return " ".join(item["text"] for item in value.get("items", ())) or str(value["text"])
 
 
-def texts_of(samples: Sequence[Sample], name: str) -> Iterator[tuple[float, float, str]]:
+def texts_of(
+    samples: Sequence[Sample], name: str, say: Callable[[dict[str, Any]], str] = short_text
+) -> Iterator[tuple[float, float, str]]:
     """Yields (start_ms, end_ms, text) for each period in which a value has the same text."""
 
     def text(sample: Sample) -> str:
-        value = next((value for value in sample.values if value["name"] == name), {"text": ""})
-        return short_text(value)
+        return next((say(value) for value in sample.values if value["name"] == name), "")
 
     for said, group in itertools.groupby(samples, text):
         same = list(group)
@@ -87,10 +102,11 @@ def names_of(samples: Sequence[Sample]) -> list[str]:
     return list(dict.fromkeys(value["name"] for sample in samples for value in sample.values))
 
 
-def draw_strip(ax: Axes, room: Room, y: float, samples: Sequence[Sample]) -> list[Entry]:
+def draw_strip(ax: Axes, room: Room, y: float, samples: Sequence[Sample]) -> list[str]:
     """Draws a service's first value in its lane, as one box for each text that it takes.
 
     If the value runs out, or the head of its queue does, a shade shows the time that is left.
+    Returns a note for the caption that says so.
     """
     name = names_of(samples)[0]
     shades, what = [], ""
@@ -134,21 +150,23 @@ def draw_strip(ax: Axes, room: Room, y: float, samples: Sequence[Sample]) -> lis
         (boxes, {"facecolors": "none", "edgecolors": style.SOFT_INK, "linewidths": 0.6}),
     ):
         ax.add_collection(PolyCollection(polygons, zorder=3.2, **look), autolim=False)  # type: ignore[arg-type]
-    return [(Patch(facecolor=style.TIME_LEFT), f"time until the {what} expires")] if what else []
+    return [f"light blue: time until the {what} expires"] if what else []
 
 
 def write_value(room: Room, lanes: Lanes, node: int, name: str, samples: Sequence[Sample]) -> None:
     """Writes a member's value by its lane wherever it changes, if there is room."""
-    for start, end, text in texts_of(samples, name):
-        if text == "–" or lanes.half_height(node, start) == 0:  # nothing yet, or crashed
+    for start, end, text in texts_of(
+        samples, name, lambda v: "" if v["text"] == "–" else v["line"]
+    ):
+        if lanes.role(node, start) == "down":
             continue
-        shown = style.plain(f"{name} {text}")
+        shown = style.plain(text)
         y = lanes.y(node)
         half = max(lanes.half_height(node, start), lanes.half_height(node, end - 1e-6))
         (left, above), (right, below) = room.points([(start, y - half), (end, y + half)])
         size = style.FONT_SIZE - 1
         middle = left + width_of(shown, size) / 2 + 3
-        look: dict[str, Any] = {"color": style.SOFT_INK, "style": "italic", "gid": "value"}
+        look: dict[str, Any] = {"color": style.SOFT_INK, "gid": "value"}
         # The text should begin where the value does, so later places are only a second choice.
         for shifts in ((0, 6), range(12, int(min(right - left, 60)), 12)):
             heights = above + 6.5, below - 6.5

@@ -39,7 +39,7 @@ class RoleSpan:
 class Mark:
     """An event, such as a crash, that appears as a symbol in a plot.
 
-    `kind` is a key of `electionlab.plot.style.MARKS`.
+    `kind` is "leader", "crash", "restart", "restart_lost_disk", "pause", "resume" or "violation".
     """
 
     node: int
@@ -557,20 +557,40 @@ def _lost_flights(losses: list[_Loss], found: list[Flight], end_ms: float) -> li
     return flights
 
 
-def late_after_ms(messages: Sequence[Flight]) -> float:
-    """Returns the network delay above which a plot shows a message as late.
+class StaleWrite(NamedTuple):
+    """A write that reaches the resource at ``at_ms``, after a newer leader has taken over.
 
-    The threshold is Tukey's outer fence, which is the usual limit for extreme outliers. It is never
-    less than 1.5 times the median transit time.
-
-    Returns:
-        Milliseconds; infinite when nothing was delivered.
-
-    Source: Tukey, Exploratory Data Analysis, 1977: the third quartile plus three times the
-        interquartile range.
+    ``message`` and ``reply`` are the numbers of the write and of the resource's answer.
     """
-    transits = [f.end_ms - f.sent_ms for f in messages if f.fate == "delivered"]
-    if not transits:
-        return float("inf")
-    low, middle, high = np.quantile(transits, [0.25, 0.5, 0.75])
-    return float(max(high + 3 * (high - low), 1.5 * middle))
+
+    sender: int
+    resource: int
+    at_ms: float
+    message: int
+    reply: int
+    accepted: bool
+
+
+def stale_writes(trace: Trace) -> list[StaleWrite]:
+    """Returns the stale writes that the resource of a workload has answered, in that order."""
+    c, names = trace.columns, trace.message_kinds
+    if not {"TakeOverReply", "WriteReply"} <= set(names):
+        return []
+    rows = _rows_of_kinds(trace, "send", "deliver")
+    newest, arrived, found = 0, {}, []
+    done_by: dict[int, int] = {}
+    for row in rows[c["node"][rows] > trace.nodes].tolist():
+        kind, fields = names[c["message_kind"][row]], trace.message(row) or {}
+        peer, node, number = (int(c[name][row]) for name in ("peer", "node", "message"))
+        if kind == "TakeOverReply":
+            newest = max(newest, fields["takeover"])
+        elif kind == "Write":
+            arrived[fields["job"], fields["takeover"]] = int(c["time_ns"][row]) / 1e6, number
+        elif kind == "WriteReply":
+            job, takeover, accepted = fields["job"], fields["takeover"], fields["accepted"]
+            # The resource acknowledges a duplicate of an accepted write, but does not apply it.
+            if takeover < newest and not (accepted and done_by.get(job) == takeover):
+                found.append(StaleWrite(peer, node, *arrived[job, takeover], number, accepted))
+            if accepted:
+                done_by[job] = takeover
+    return found

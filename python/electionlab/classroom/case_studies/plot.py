@@ -14,7 +14,7 @@ import numpy as np
 from matplotlib.axes import Axes
 
 from electionlab.classroom.case_studies.panels import Bars, Holders, Panel, Shares, Timeline
-from electionlab.plot import lanes, sizes, style
+from electionlab.plot import charts, sizes, style
 from electionlab.plot.distributions import plot_ecdf
 from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.roles import plot_roles
@@ -24,8 +24,6 @@ from electionlab.plot.space_time import plot_space_time
 if TYPE_CHECKING:
     from electionlab.classroom.case_studies.case import CaseResult
 
-# The colours are those of Okabe and Ito (2008). The hatches tell the bars apart in greyscale.
-_BAR_FILLS = (("#0072B2", ""), ("#E69F00", "///"), ("#009E73", "..."), ("#CC79A7", "xx"))
 _WIDTH_IN, _NARROW_WIDTH_IN, _LEFT_MARGIN_IN = 8.6, 6.4, 1.0
 
 
@@ -117,9 +115,9 @@ def _draw_holders(panel: Holders, ax: Axes) -> None:
                 end - start,
                 0.7,
                 start,
-                edgecolor=style.BLACK,
+                edgecolor="#FFFFFF" if who else style.NO,
                 linewidth=0.5,
-                color="#8CCBF0" if who else "#F6C9A8",
+                color=style.LEAD if who else "#FFFFFF",
             )
             text = who or f"nobody for {end - start:.0f} ms"
             style.write(
@@ -130,7 +128,8 @@ def _draw_holders(panel: Holders, ax: Axes) -> None:
                 ha="center",
                 va="center",
                 fontsize=style.FONT_SIZE + 1,
-                weight="normal" if who else "bold",
+                weight="bold",
+                color="#FFFFFF" if who else style.NO,
             )
     ax.set_yticks(range(len(panel.lanes)), list(panel.lanes), fontsize=style.FONT_SIZE + 1)
     ax.set_ylim(len(panel.lanes) - 0.4, -0.6)
@@ -146,9 +145,8 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
     labels = list(dict.fromkeys(name for series in panel.values.values() for name in series))
     places = np.arange(len(labels))
     thickness = 0.8 / len(panel.values)
-    entries: list[lanes.Entry] = []
     for number, (name, series) in enumerate(panel.values.items()):
-        colour, hatch = _BAR_FILLS[number % len(_BAR_FILLS)]
+        colour = charts.COLOURS[number % len(charts.COLOURS)]
         middle = places + (number - (len(panel.values) - 1) / 2) * thickness
         lengths = [series.get(label, np.nan) for label in labels]
         bars = ax.barh(
@@ -156,12 +154,12 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
             lengths,
             thickness * 0.94,
             color=colour,
-            hatch=hatch,
             edgecolor="#FFFFFF",
             label=name,
         )
-        entries.append((bars.patches[0], name))
-        ax.bar_label(bars, fmt=style.digits, fontsize=style.FONT_SIZE + 1, padding=3)
+        said = f"  {name}" if len(panel.values) > 1 else ""
+        texts = [style.digits(length) + said for length in lengths]
+        ax.bar_label(bars, texts, color=colour, fontsize=style.FONT_SIZE + 1, padding=3)
     ax.set_yticks(places, labels, fontsize=style.FONT_SIZE + 1)
     ax.invert_yaxis()
     ax.set_xlabel(panel.quantity, fontsize=style.FONT_SIZE + 1)
@@ -171,5 +169,3 @@ def _draw_bars(panel: Bars, ax: Axes) -> None:
     ax.margins(x=0.08)
     for side in ("right", "top"):
         ax.spines[side].set_visible(False)
-    if len(panel.values) > 1:
-        style.show_legend(ax, entries)

@@ -81,7 +81,7 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
 
 def _finish_rates(ax: Axes, panel: Axes, tolerated: float) -> None:
     """Labels the panel of needless leader changes, and adds one legend for both panels."""
-    limit = panel.axvline(tolerated, color=style.VERMILLION, linestyle="--", linewidth=1)
+    limit = panel.axvline(tolerated, color=style.NO, linestyle="--", linewidth=1)
     panel.set(xscale="log", yticks=[], xlabel="needless changes a month")
     panel.set_xlim(_LOWEST_RATE / 2, max(3 * panel.dataLim.x1, 20 * tolerated))
     panel.set_xticks([_LOWEST_RATE, *(x for x in (1, 1e2, 1e4, 1e6) if x < panel.get_xlim()[1])])

@@ -13,7 +13,6 @@ from matplotlib.axes import Axes
 from electionlab.plot import sizes, style
 from electionlab.tools.conform.excerpt import Excerpt
 from electionlab.tools.conform.record import RaftEvent
-from electionlab.traces import timeline
 
 _VOTE_MESSAGES = {"VoteRequest", "VoteReply"}
 _ENTRY_MESSAGES = {"AppendEntries", "AppendReply", "InstallSnapshot"}
@@ -44,9 +43,6 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
         title=title,
         kinds=kinds,
         logs=False,
-        late_after_ms=math.inf,
-        labels="all",
-        legend=False,
     )
     if kinds:
         style.write_title(ax, None, f"messages drawn: only {', '.join(sorted(kinds))}")
@@ -54,12 +50,9 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
     places = range(last, int(start), -math.ceil((last + 1 - start) / 10))
     ax.set_xticks(places, labels=[str(excerpt.shown[place - 1].line) for place in places])
     ax.set_xlabel("line of the record (not to scale)")
-    terms = {node: term for node, at, term in timeline.epoch_changes(excerpt.trace) if at < start}
-    for node, term in terms.items():
-        style.write(ax, start + 0.1, node - 1.2, f"term {term}")
     for place, e in marked.items():
         refused, lane = e.line == excerpt.line, excerpt.servers.index(e.server)
-        colour = style.VERMILLION if refused else "black"
+        colour = style.NO if refused else "black"
         ax.scatter(place, lane, s=420, facecolors="none", edgecolors=colour, lw=2, zorder=20)
         ax.annotate(
             _caption(e),
@@ -73,18 +66,6 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
             zorder=20,
             bbox={"facecolor": "white", "edgecolor": "none", "pad": 1},
         )
-    for begin, end in timeline.split_brain_spans(excerpt.trace):
-        if end > start:
-            style.write(
-                ax,
-                max(begin, start) + 0.2,
-                len(excerpt.servers) - 0.55,
-                "two leaders",
-                color=style.VERMILLION,
-            )
-    roles = {span.role for span in timeline.role_spans(excerpt.trace) if span.end_ms > start}
-    entries = [style.role_entry(role) for role in style.ROLES if role in roles - {"down"}]
-    style.show_legend(ax, entries, columns=4)
     return ax
 
 
