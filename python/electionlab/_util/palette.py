@@ -36,7 +36,7 @@ class RoleStyle:
 
 
 ROLES: dict[str, RoleStyle] = {
-    "follower": RoleStyle("#E4E9F0", 0.02, "#B4BBC5", SOFT_INK),
+    "follower": RoleStyle("#E4E9F0", 0.0, "#B4BBC5", SOFT_INK),
     "candidate": RoleStyle("#FBE6CF", 0.3, "#D08A3E", CANDIDATE),
     "leader": RoleStyle(LEAD, 0.3, LEAD, "#FFFFFF"),
     "down": RoleStyle("#FFFFFF", 0.3, SOFT_INK, NO, ":"),

@@ -560,14 +560,13 @@ def _lost_flights(losses: list[_Loss], found: list[Flight], end_ms: float) -> li
 class StaleWrite(NamedTuple):
     """A write that reaches the resource at ``at_ms``, after a newer leader has taken over.
 
-    ``message`` and ``reply`` are the numbers of the write and of the resource's answer.
+    ``message`` is the number of its message.
     """
 
     sender: int
     resource: int
     at_ms: float
     message: int
-    reply: int
     accepted: bool
 
 
@@ -590,7 +589,7 @@ def stale_writes(trace: Trace) -> list[StaleWrite]:
             job, takeover, accepted = fields["job"], fields["takeover"], fields["accepted"]
             # The resource acknowledges a duplicate of an accepted write, but does not apply it.
             if takeover < newest and not (accepted and done_by.get(job) == takeover):
-                found.append(StaleWrite(peer, node, *arrived[job, takeover], number, accepted))
+                found.append(StaleWrite(peer, node, *arrived[job, takeover], accepted))
             if accepted:
                 done_by[job] = takeover
     return found

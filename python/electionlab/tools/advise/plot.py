@@ -21,7 +21,7 @@ from electionlab.tools.advise.systems import SYSTEMS
 if TYPE_CHECKING:
     from electionlab.tools.advise.result import Advice
 
-_CHOSEN_COLOUR, _LOWEST_RATE = "#0072B2", NEGLIGIBLE / 2
+_CHOSEN_COLOUR, _LOWEST_RATE = style.LEAD, NEGLIGIBLE / 2
 
 
 @sizes.sized
