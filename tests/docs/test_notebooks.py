@@ -18,10 +18,6 @@ import notebooks  # noqa: E402
 
 PATHS = notebooks.found()
 TOUR = "00_tour_in_ten_minutes.ipynb"
-TOUR_SECTIONS = [
-    "One cluster", "Your prediction", "One crash", "One split", "One bug", "What came true",
-]  # fmt: skip
-LAST_SECTIONS = ["What came true", "Exercises", "Sources"]
 
 each_notebook = pytest.mark.parametrize("path", PATHS, ids=lambda p: p.stem)
 
@@ -46,27 +42,14 @@ def test_notebook_has_the_standard_sections(path: Path) -> None:
     text = "\n\n".join(cells)
     assert text.startswith(f"# {int(path.name[:2])} · ")
     sections = re.findall(r"^## (.*)", text, re.M)
-    if path.name == TOUR:
-        assert sections == TOUR_SECTIONS
-    else:
-        assert sections[0] == "Your prediction"
-        assert "And now break it" in sections
-        assert sections[-3:] == LAST_SECTIONS
+    if path.name != TOUR:
+        assert sections[-2:] == ["Exercises", "Sources"]
 
 
 @each_notebook
-def test_every_prediction_has_a_blank_and_a_folded_answer(path: Path) -> None:
-    cells = notebooks.read(path).cells
-    first_lines = [cell.source.splitlines()[0] for cell in cells]
-    questions, blanks, *_ = cells[first_lines.index("## Your prediction") :]
-    _, reminder, answers, *_ = cells[first_lines.index("## What came true") :]
-    assert blanks.cell_type == reminder.cell_type == "code"
-    assert blanks.source.startswith("prediction = ")
-    assert "print(prediction" in reminder.source
-    asked = len(re.findall(r"^\d\. ", questions.source, re.M)) or 1  # a single one has no number
-    assert blanks.source.count(": ...") == asked
-    assert len(re.findall(r"<details>\n<summary>.*</summary>\n\n\*\*", answers.source)) == asked
-    for cell in cells:
+def test_answers_are_folded_and_no_prediction_goes_unmarked(path: Path) -> None:
+    for cell in notebooks.read(path).cells:
+        assert not cell.source.startswith("prediction = ")
         if notebooks.has_tag(cell, "answer"):
             (output,) = cell.outputs
             assert output.data["text/html"].startswith("<details>")
@@ -89,10 +72,9 @@ def test_every_widget_has_a_still_picture_also_in_a_students_copy(path: Path) ->
                 assert len(stills) == 1, f"cell {number}: dev/generate/screenshots.py --notebooks"
 
 
-@pytest.mark.parametrize("number", [0, 2, 4, 6])
-def test_notebook_opens_with_the_debugger(number: int) -> None:
-    code = [c.source for c in notebooks.read(PATHS[number]).cells if c.cell_type == "code"]
-    assert next(s for s in code if not s.startswith("prediction = ")).endswith(".debug()")
+@each_notebook
+def test_notebook_has_something_to_drag_or_click(path: Path) -> None:
+    assert any(notebooks.has_tag(cell, "widget") for cell in notebooks.read(path).cells)
 
 
 @each_notebook

@@ -13,7 +13,6 @@ T = TypeVar("T")
 #: without an extra come with the package, except in a browser.
 EXTRAS = {
     "anywidget": "notebook",
-    "ipywidgets": "notebook",
     "kazoo": "real",
     "matplotlib": None,
     "pandas": None,

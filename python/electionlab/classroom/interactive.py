@@ -2,35 +2,46 @@
 
 from __future__ import annotations
 
-import html
 import inspect
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from electionlab._util.call_errors import explained
-from electionlab._util.optional import or_plain_text, require
-from electionlab._util.palette import ROLES
+from electionlab._util.validation import no_such
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger.session import Session
+from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
-    from ipywidgets import VBox
+    from electionlab.debugger.widget import Sliders
+
+#: The figure holds the state after every event, so a longer run would stall the browser.
+_MAX_EVENTS = 20_000
 
 
 @explained
-def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
+def sliders(
+    experiment: Callable[..., tuple[str, Cluster | Trace]],
+    messages: Iterable[str] = (),
+    /,
+    **values: Iterable[Any],
+) -> Sliders:
     """Returns a notebook widget that runs an experiment again whenever a slider moves.
 
-    Unlike with ``ipywidgets.interact``, an error in the first run fails the cell, the picture does
-    not flicker, and the sentence still shows where Matplotlib is missing.
+    It shows each node's roles over time, partitions and writes, and it can play the run. The
+    browser draws it, so it needs no Matplotlib.
 
     Args:
         experiment: Takes one keyword argument for each slider, and returns a pair: a sentence with
-            the result, and a function such as ``trace.plot_roles`` that draws it on the axes
-            ``ax``. A slider starts at the default of its argument, or else at its first value.
+            the result, and the cluster or trace of a run with at most 20,000 events. A slider
+            starts at the default of its argument, or else at its first value.
+        messages: The kinds of messages to draw as arrows, such as ``["Election"]``. By default
+            none.
         values: For each slider, the values that it offers.
 
     Raises:
-        ValueError: The experiment lacks such an argument, a slider has no values, or a default is
-            not among them.
+        ValueError: The experiment lacks such an argument, a slider has no values, a default is
+            not among them, the first result is not such a pair, or a kind of message is unknown.
         ModuleNotFoundError: The extra ``notebook`` is not installed.
 
     Example:
@@ -38,15 +49,15 @@ def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
 
             def elect(nodes=3):
                 cluster = el.Cluster(el.Raft(nodes), seed=1)
-                return f"Node {cluster.run_until_leader().node} wins.", cluster.trace.plot_roles
+                return f"Node {cluster.run_until_leader().node} wins.", cluster
 
             el.classroom.sliders(elect, nodes=range(1, 8))
     """
-    require("ipywidgets")
-    import ipywidgets
+    from electionlab.debugger.widget import Sliders
 
     arguments = inspect.signature(experiment).parameters
-    controls = {}
+    kinds = [messages] if isinstance(messages, str) else list(messages)
+    choices, first = {}, []
     for name, offered in values.items():
         if name not in arguments:
             known = ", ".join(arguments) or "it has none"
@@ -58,36 +69,36 @@ def sliders(experiment: Callable[..., Any], **values: Iterable[Any]) -> VBox:
             start = options[0]
         if start not in options:
             raise ValueError(f"{name}={offered!r}: must contain the argument's default, {start!r}")
-        controls[name] = ipywidgets.SelectionSlider(
-            options=options,
-            value=start,
-            description=name,
-            style={"description_width": "9em", "handle_color": ROLES["leader"].colour},
-            layout={"width": "34em", "max_width": "98%"},
+        choices[name] = options
+        first.append(options.index(start))
+
+    def run(positions: list[int]) -> dict[str, Any]:
+        chosen = {name: choices[name][at] for name, at in zip(choices, positions, strict=True)}
+        match result := experiment(**chosen):
+            case (str(sentence), Cluster(trace=trace) | (Trace() as trace)):
+                return {"sentence": sentence, **_excerpt(trace, kinds)}
+        raise ValueError(f"experiment: must return (sentence, cluster or trace), not {result!r}")
+
+    run(first)  # so that a mistake fails the cell
+    words = [[name, [str(value) for value in options]] for name, options in choices.items()]
+    return Sliders(run, controls=words, first=first)
+
+
+def _excerpt(trace: Trace, messages: list[str]) -> dict[str, Any]:
+    """Returns a run as ``Excerpt`` in debugger/web/article.js reads it."""
+    for kind in messages:
+        if kind not in trace.message_kinds:
+            raise no_such("messages", kind, trace.message_kinds)
+    cluster = trace.replay()
+    if cluster.event_count > _MAX_EVENTS:
+        raise ValueError(
+            f"experiment: its run has {cluster.event_count:,} events, "
+            f"but must have at most {_MAX_EVENTS:,}"
         )
-    sentence, picture = ipywidgets.HTML(), ipywidgets.HTML()
-
-    def run() -> None:
-        said, draw = experiment(**{name: slider.value for name, slider in controls.items()})
-        # Drawing takes longest, so it comes first, and the sentence never runs ahead of it.
-        picture.value = _picture_html(draw) or "The picture needs Matplotlib."
-        sentence.value = f"<b style='font-size:1.15em'>{html.escape(said)}</b>"
-
-    def moved(_change: object) -> None:
-        try:
-            run()
-        except Exception as error:
-            # Jupyter would only log the error, and leave the old result beside the new values.
-            sentence.value, picture.value = html.escape(f"{type(error).__name__}: {error}"), ""
-
-    run()
-    for slider in controls.values():
-        slider.observe(moved, "value")
-    return ipywidgets.VBox([*controls.values(), sentence, picture])
-
-
-@or_plain_text
-def _picture_html(draw: Callable[..., object]) -> str:
-    from electionlab.plot.notebook import frame_html
-
-    return frame_html(draw)
+    session, event = Session(cluster, by_hand=True), 0
+    parts: list[dict[str, Any]] = []
+    while not parts or not parts[-1]["complete"]:
+        parts.append(session.answer({"do": "animation", "event": event}))
+        event += len(parts[-1]["states"]) - 1
+    about = session.answer({"do": "hello"})["about"]
+    return {"about": about, "parts": parts, "end": trace.end_ms, "messages": messages}

@@ -284,10 +284,10 @@ def check(name: str, answer: Any) -> None:
         print(f"{name}: cannot be checked: {judgement.why}")
     else:
         print(f"{name}: not yet: {judgement.why}")
+        hint(name)  # before the picture, which may fill the screen
         if evidence := judgement._evidence:
             _last_shown_run[:] = [evidence.run]
             evidence.show()
-        hint(name)
 
 
 @explained

@@ -11,12 +11,13 @@ import decimal
 import inspect
 import math
 import numbers
+import re
 import traceback
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, TypeVar
 
 from electionlab._util.validation import meant
-from electionlab.actions import Action
+from electionlab.actions import Action, crash, cut, partition
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 
 T = TypeVar("T")
@@ -33,22 +34,30 @@ def _wrong_form_error(said: object, what: str) -> ValueError:
     return ValueError(f"{short(said)} is {'text, ' if isinstance(said, str) else ''}not {what}")
 
 
+def _plain(text: str) -> str:
+    return re.sub(r"[\s_-]", "", text.lower())
+
+
 def anything(said: T) -> T:
     """Accepts any value, such as the result of a function that is only called for its effects."""
     return said
 
 
 def truth(said: Any) -> bool:
-    """Reads True or False, also from NumPy."""
+    """Reads True or False, also from NumPy, or "yes" or "no"."""
+    if isinstance(said, str) and _plain(said) in ("yes", "true", "no", "false"):
+        return _plain(said) in ("yes", "true")
     if type(said).__name__ not in ("bool", "bool_"):
         raise _wrong_form_error(said, "True or False")
     return bool(said)
 
 
 def number(low: float = 0, high: float = 10**12) -> Form[float]:
-    """Returns the form of a number from ``low`` to ``high``."""
+    """Returns the form of a number from ``low`` to ``high``, also as text such as "283 ms"."""
 
     def read(said: Any) -> float:
+        if isinstance(said, str) and (text := re.fullmatch(r" *(\d+)(\.\d+)? *(ms)? *", said)):
+            said = float(text[1] + text[2]) if text[2] else int(text[1])
         if isinstance(said, bool) or not isinstance(said, (numbers.Real, decimal.Decimal)):
             raise _wrong_form_error(said, "a number")
         value: Any = said
@@ -76,7 +85,9 @@ def node(count: int) -> Form[int]:
 
     def read(said: Any) -> int:
         try:
-            return whole(1, count)(said)
+            return whole(1, count)(
+                said.lower().replace("node", "") if isinstance(said, str) else said
+            )
         except ValueError:
             raise _wrong_form_error(said, f"one of the nodes 1 to {count}") from None
 
@@ -84,11 +95,11 @@ def node(count: int) -> Form[int]:
 
 
 def name(known: Collection[str]) -> Form[str]:
-    """Returns the form of one of these names. It ignores the difference between "A" and "a"."""
+    """Returns the form of one of these names. It ignores case, spaces, dashes and underscores."""
 
     def read(said: Any) -> str:
         for each in known:
-            if isinstance(said, str) and said.strip().lower() == each.lower():
+            if isinstance(said, str) and _plain(said) == _plain(each):
                 return each
         raise ValueError(f"{short(said)}: {meant(said, known)}")
 
@@ -96,11 +107,13 @@ def name(known: Collection[str]) -> Form[str]:
 
 
 def list_of(item: Form[T], *, length: int | None = None, distinct: bool = False) -> Form[list[T]]:
-    """Returns the form of a list. A tuple, a set, a range or an array will do as well."""
+    """Returns the form of a list. Any collection, a single item or text such as "1, 2" will do."""
 
     def read(said: Any) -> list[T]:
-        if isinstance(said, (str, bytes, Mapping)) or not isinstance(said, Iterable):
-            raise _wrong_form_error(said, "a list")
+        if isinstance(said, str):
+            said = re.split(r", and |,| and ", said)
+        elif isinstance(said, (bytes, Mapping)) or not isinstance(said, Iterable):
+            said = [said]
         items = [item(each) for each in said]
         if length is not None and len(items) != length:
             raise ValueError(f"the length of {short(items)} is {len(items)}, not {length}")
@@ -115,6 +128,18 @@ def list_of(item: Form[T], *, length: int | None = None, distinct: bool = False)
 def nodes(count: int) -> Form[list[int]]:
     """Returns the form of a list of different nodes."""
     return list_of(node(count), distinct=True)
+
+
+def range_ms(said: Any) -> tuple[float, float]:
+    """Reads a range of milliseconds, such as ``(40, 80)``, ``range(40, 80)`` or "40-80"."""
+    if isinstance(said, range):
+        said = said.start, said.stop
+    elif isinstance(said, str):
+        said = re.split(r"-|\N{EN DASH}|,|to", said)
+    low, high = list_of(number(), length=2)(said)
+    if low > high:
+        raise ValueError(f"the range starts at {low:g}, which is after its end, {high:g}")
+    return low, high
 
 
 def record(*fields: Form[Any]) -> Form[tuple[Any, ...]]:
@@ -140,9 +165,18 @@ def instance(kind: type[T], what: str) -> Form[T]:
 
 
 def action(kind: str) -> Form[Action]:
-    """Returns the form of an action of one kind, such as "crash"."""
+    """Returns the form of an action of one kind, such as "crash".
+
+    A node will do for a crash, two nodes for a cut, and lists of nodes for a partition.
+    """
 
     def read(said: Any) -> Action:
+        if kind == "crash" and isinstance(said, numbers.Integral):
+            return crash(whole()(said))
+        if kind == "cut" and isinstance(said, (list, tuple)):
+            return cut(*list_of(whole(), length=2)(said))
+        if kind == "partition" and isinstance(said, (list, tuple)):
+            return partition(*list_of(list_of(whole()))(said))
         if not isinstance(said, Action) or said["action"] != kind:
             raise _wrong_form_error(said, f"an el.actions.{kind}(...)")
         return said

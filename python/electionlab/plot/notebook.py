@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-import base64
-import io
-from collections.abc import Callable
-
 import numpy as np
-from matplotlib.figure import Figure
 
 from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster
 from electionlab.plot.cluster import plot_cluster
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.space_time import plot_space_time
-from electionlab.plot.style import remove_title
 from electionlab.plot.svg_export import image_html
 from electionlab.traces.trace import Trace
 
@@ -69,25 +63,4 @@ def cluster_html(cluster: Cluster) -> str:
         return ""
     return image_html(
         lambda ax: plot_cluster(cluster, ax=ax), width_in=4.6, height_in=4.45, alt=f"{cluster!r}"
-    )
-
-
-def frame_html(draw: Callable[..., object]) -> str:
-    """Draws one frame of a picture that a slider changes, and returns it as an HTML image.
-
-    The margins are fixed, so that the picture stays in place from frame to frame and is drawn only
-    once. They leave room for a legend, but none for a title.
-
-    Args:
-        draw: Draws on the axes that it gets as ``ax``.
-    """
-    figure = Figure(figsize=(9.0, 3.2))
-    ax = figure.add_axes((0.09, 0.16, 0.65, 0.77))
-    draw(ax=ax)
-    remove_title(ax)
-    out = io.BytesIO()
-    figure.savefig(out, format="png", dpi=140, pil_kwargs={"compress_level": 1})
-    return (
-        "<img alt='The run that the sentence above describes' style='width:900px;max-width:100%' "
-        f"src='data:image/png;base64,{base64.b64encode(out.getvalue()).decode()}'>"
     )

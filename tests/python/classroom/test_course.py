@@ -59,31 +59,36 @@ def test_the_wheels_smaller_notebooks_give_the_same_copies(tmp_path: Path) -> No
 def elect(nodes: int = 3) -> tuple[str, Any]:
     cluster = el.Cluster(el.Bully(nodes), seed=1)
     cluster.run_until_leader(agreed=True)
-    return f"<{cluster.leader}> wins", cluster.trace.plot_roles
+    return f"<{cluster.leader}> wins", cluster
 
 
 @pytest.mark.slow
 def test_a_slider_repeats_the_experiment_and_shows_an_error_in_place_of_an_old_result() -> None:
-    slider, sentence, picture = el.classroom.sliders(elect, nodes=range(6)).children
-    assert "&lt;3&gt; wins" in sentence.value
-    first = picture.value
-    slider.value = 5
-    assert "&lt;5&gt; wins" in sentence.value
-    assert picture.value.startswith("<img")
-    assert picture.value != first
-    slider.value = 0
-    assert "nodes=0" in sentence.value
-    assert picture.value == ""
+    widget: Any = el.classroom.sliders(elect, nodes=range(6))
+    assert widget.first == [3]
+    replies: list[dict[str, Any]] = []
+    widget.send = replies.append
+    for position in (5, 0):
+        widget._handle_custom_msg({"positions": [position]}, [])
+    run = json.loads(replies[0]["text"])
+    assert (run["sentence"], run["about"]["members"]) == ("<5> wins", 5)
+    assert "nodes=0" in replies[1]["error"]
 
 
 @pytest.mark.slow
-def test_sliders_work_without_matplotlib() -> None:
-    def draw(ax: object) -> None:
-        raise ModuleNotFoundError(name="matplotlib")
-
-    *_, sentence, picture = el.classroom.sliders(lambda n: (f"n is {n}", draw), n=[7, 8]).children
-    assert "n is 7" in sentence.value
-    assert "Matplotlib" in picture.value
+def test_sliders_send_every_event_of_a_long_run_and_refuse_what_they_cannot_draw() -> None:
+    cluster = el.Cluster(el.Raft(5), seed=1)
+    cluster.run(until=20_000)
+    parts = el.classroom.sliders(lambda: ("", cluster.trace)).run([])["parts"]
+    assert len(parts) > 1
+    assert sum(len(part["states"]) - 1 for part in parts) == cluster.event_count
+    cluster.run(until=300_000)
+    with pytest.raises(ValueError, match="at most 20,000"):
+        el.classroom.sliders(lambda: ("", cluster))
+    with pytest.raises(ValueError, match="must return"):
+        el.classroom.sliders(lambda: cluster)
+    with pytest.raises(ValueError, match="messages='Elect'"):
+        el.classroom.sliders(elect, ["Elect"])
 
 
 @pytest.mark.slow

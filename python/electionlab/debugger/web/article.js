@@ -1,16 +1,27 @@
 // The live figures of an article. Each has one slider, and shows a run or a distribution for its
-// position. dev/generate/articles.py writes their data.
+// position. dev/generate/articles.py writes their data. A notebook's sliders use the same figure.
 
 // A run that ends at a given time. The article explains it, so it needs no time for sentences.
 class Excerpt extends RunAnimation {
     // Simulates the run that the first line of a trace file describes. With `by_hand`, the engine
     // does not go on after its end.
-    constructor(engine, header) {
-        const { error, events } = engine.open(header, { by_hand: true });
+    static simulate(engine, header) {
+        const { error } = engine.open(header, { by_hand: true });
         if (error) throw new Error(error);
-        super(new About(engine.ask({ do: "hello" }).about), [], Infinity);
-        this.end = JSON.parse(header).end_ns / 1e6;
-        while (this.last < events) this.add(engine.ask({ do: "animation", event: this.last }));
+        const parts = [];
+        for (let event = 0; !parts.at(-1)?.complete; event += parts.at(-1).states.length - 1) {
+            parts.push(engine.ask({ do: "animation", event }));
+        }
+        return new Excerpt({ about: engine.ask({ do: "hello" }).about, parts,
+            end: JSON.parse(header).end_ns / 1e6 });
+    }
+
+    // `parts` are the replies to "animation", and `messages` the kinds that the lanes show.
+    constructor({ about, parts, end, messages = [] }) {
+        super(new About(about), [], Infinity);
+        this.end = end || 1;
+        this.arrowKinds = messages;
+        for (const part of parts) this.add(part);
         this.leaders = this.about.topology.order
             .filter((n) => this.states.at(-1).nodes[n].role === "leader");
         this.writes = this.rows.filter((row) => row.kind === "deliver" &&
@@ -193,10 +204,6 @@ class RunFigure {
             make("div", { class: "el-scrub" }, this.future, this.time));
         root.prepend(this.ring.svg, this.chart,
             make("div", { class: "el-player" }, this.button, this.clock), this.verdict);
-    }
-
-    async start() {
-        this.engine = await this.page.startEngine();
         new ResizeObserver(() => this.drawLanes()).observe(this.chart);
         new IntersectionObserver((entries) => entries.at(-1).isIntersecting || this.play(false))
             .observe(this.root);
@@ -206,11 +213,15 @@ class RunFigure {
     async show(stop) {
         this.wanted = stop;
         this.root.setAttribute("aria-busy", true);
-        await (this.started ??= this.start());
+        const engine = await (this.engine ??= this.page.startEngine());
         await new Promise(requestAnimationFrame);
         if (this.wanted !== stop) return;
-        const run = this.animation = stop.run ??= new Excerpt(this.engine, stop.header);
-        const [isGood, verdict, details] = OUTCOMES[this.outcome](run);
+        const run = stop.run ??= Excerpt.simulate(engine, stop.header);
+        this.present(run, ...OUTCOMES[this.outcome](run));
+    }
+
+    present(run, isGood, verdict, details = "") {
+        this.animation = run;
         this.about = run.about;
         this.time.max = run.end;
         clear(this.verdict, make("b", { text: verdict, "data-good": String(isGood) }),
@@ -223,7 +234,8 @@ class RunFigure {
     }
 
     drawLanes() {
-        if (this.animation) drawLanes(this.lanes, this.animation, this.chart.clientWidth);
+        const width = this.chart.clientWidth; // 0 while a notebook hides the cell
+        if (this.animation && width) drawLanes(this.lanes, this.animation, width);
     }
 
     play(on) {
@@ -251,6 +263,43 @@ class RunFigure {
         this.time.setAttribute("aria-valuetext", this.clock.textContent = rounded(t));
         this.future.style.left = `${(100 * t) / this.animation.end}%`;
     }
+}
+
+// The widget of `el.classroom.sliders`, whose runs come from the kernel. Returns its clean-up.
+function showSliders(root, source, model) {
+    const frame = new Frame(root, [{ source }], null), positions = [...model.get("first")];
+    const box = make("figure", { class: "el-run-figure" });
+    const figure = new RunFigure(box, null, frame);
+    let isAsking = false;
+    // There is one request at a time, so that a fast drag builds no queue in the kernel.
+    const update = async () => {
+        if (isAsking) return;
+        box.setAttribute("aria-busy", isAsking = true);
+        const asked = [...positions], { error, text } = await source.ask({ positions: asked });
+        box.setAttribute("aria-busy", isAsking = false);
+        try {
+            if (error) throw new Error(error);
+            const run = JSON.parse(text);
+            figure.present(new Excerpt(run), null, run.sentence);
+            box.classList.remove("el-no-run");
+        } catch ({ message }) {
+            box.classList.add("el-no-run");
+            clear(figure.verdict, make("b", { text: message, "data-good": "false" }));
+        }
+        if (String(asked) !== String(positions)) update();
+    };
+    box.append(make("div", { class: "el-control" }, ...model.get("controls").map(
+        ([name, texts], i) => sliderControl(name, [...texts.keys()], (k) => texts[k], positions[i],
+            (k) => {
+                positions[i] = k;
+                update();
+            }))));
+    root.append(make("div", { class: "el-article el-sliders" }, box));
+    update();
+    return () => {
+        figure.play(false);
+        frame.close();
+    };
 }
 
 // The distribution of the downtime. A click on a bar opens that trial in the playground.

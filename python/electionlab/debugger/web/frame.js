@@ -84,6 +84,7 @@ function render({ model, el }) {
     const root = make("div", {}), source = new KernelSource(model);
     const fail = (error) => { root.textContent = `The debugger failed: ${error}`; };
     el.append(root);
+    if (model.get("controls")) return showSliders(root, source, model);
     if (model.get("shows_page")) {
         // The kernel sends a whole page, whose engine then runs in the browser.
         const shown = source.ask({ do: "page" }).then(({ text }) => showPage(root,
